@@ -182,9 +182,13 @@ func TestPackageImageServes(t *testing.T) {
 	if out, err := b.run(t, p, img.Config.Healthcheck.Test[1:]...); err != nil {
 		t.Errorf("the health check of the image: %v: %s", err, out)
 	}
-	key := regexp.MustCompile(`(?m)^  key +main\.root:(\S+)$`).FindStringSubmatch(p.err.String())
-	if key == nil {
-		t.Fatalf("no key in: %s", &p.err)
+	printed, err := b.run(t, p, "/usr/bin/innkeeper", "config", "keys")
+	key := regexp.MustCompile(`^main\.root:(\S+)\n$`).FindStringSubmatch(printed)
+	if err != nil || key == nil {
+		t.Fatalf("no key in: %s", printed)
+	}
+	if strings.Contains(p.err.String(), key[1]) {
+		t.Errorf("the log has the key: %s", &p.err)
 	}
 	ask := func() int {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addressOf(0)+":8080/channels", nil)

@@ -39,6 +39,7 @@ type commands struct {
 	Channels  cli.ChannelsCmd      `cmd:"" group:"start" help:"List the open channels of an app (--app ID), and show their occupancy."`
 	Serve     serve.Cmd            `cmd:"" group:"start" help:"Start one node of a cluster."`
 	Status    cli.ClusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
+	Dashboard cli.DashboardCmd     `cmd:"" group:"start" help:"Open the dashboard, signed in."`
 
 	Rules    cli.RulesCmd    `cmd:"" group:"use" help:"Manage webhooks and other rules, which deliver events to your backend or a queue."`
 	Usage    cli.UsageCmd    `cmd:"" group:"use" help:"Report the peak channels and other usage of each account and app, for billing."`

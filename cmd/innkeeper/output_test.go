@@ -16,7 +16,7 @@ import (
 // serveInto runs a node whose output is a pipe.
 func (s site) serveInto(t *testing.T, pipe *os.File) *process {
 	t.Helper()
-	cmd := itself(t, "", "serve", "--config", s.file, "--log.level", "debug")
+	cmd := itself(t, "", "serve", openAdmin, "--config", s.file, "--log.level", "debug")
 	cmd.Stdout, cmd.Stderr = pipe, pipe
 	return launch(t, cmd)
 }

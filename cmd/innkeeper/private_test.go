@@ -40,7 +40,7 @@ func openToOthers(t *testing.T, dir string) (open []string, files int) {
 func TestFilesArePrivate(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
-	p := withoutUmask(t, "serve", "--config", s.file).ready(s)
+	p := withoutUmask(t, "serve", openAdmin, "--config", s.file).ready(s)
 	s.attach(t, "chat:a")
 	backup := filepath.Join(t.TempDir(), "backup")
 	withoutUmask(t, "backup", backup, "--admin", s.admin).refused(terminal.ExitOK)

@@ -159,7 +159,21 @@ log: {level: warn}
 	return s
 }
 
+// serve starts a node whose admin listener needs no token, unless the test has chosen admin.anonymous or the listener's address.
 func (s site) serve(t *testing.T, flags ...string) *process {
+	t.Helper()
+	text, _ := os.ReadFile(s.file) // the node reports a missing file
+	overrides := strings.ToLower(fmt.Sprint(flags, s.environ))
+	if !strings.Contains(string(text), "anonymous:") && !strings.Contains(overrides, "anonymous") && !strings.Contains(overrides, "admin_listen") {
+		flags = append([]string{openAdmin}, flags...)
+	}
+	return s.serveAsConfigured(t, flags...)
+}
+
+// openAdmin lets tests use the admin listener without a token.
+const openAdmin = "--admin.anonymous=admin"
+
+func (s site) serveAsConfigured(t *testing.T, flags ...string) *process {
 	t.Helper()
 	cmd := itself(t, "", append([]string{"serve", "--config", s.file}, flags...)...)
 	cmd.Env = append(cmd.Env, s.environ...)

@@ -151,7 +151,7 @@ const ignoreHangups = `trap "" HUP`
 func TestNodeUnderNohupCanBeReloaded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
-	p := launch(t, itself(t, ignoreHangups, "serve", "--config", s.file, "--log.level", "info")).ready(s)
+	p := launch(t, itself(t, ignoreHangups, "serve", openAdmin, "--config", s.file, "--log.level", "info")).ready(s)
 	p.cmd.Process.Signal(syscall.SIGHUP)
 	p.says("configuration reloaded")
 	p.stops()

@@ -23,7 +23,7 @@ import (
 // serveUnder runs a node with a limit on its open files.
 func (s site) serveUnder(t *testing.T, files int) *process {
 	t.Helper()
-	return launch(t, itself(t, fmt.Sprint("ulimit -n ", files), "serve", "--config", s.file))
+	return launch(t, itself(t, fmt.Sprint("ulimit -n ", files), "serve", openAdmin, "--config", s.file))
 }
 
 // TestMoreClientsThanDescriptors: clients get the descriptors that the node does not need itself. The others are told to go

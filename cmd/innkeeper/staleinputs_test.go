@@ -34,7 +34,7 @@ func TestReloadReportsReplacedMounts(t *testing.T) {
 		must(os.WriteFile(file, []byte("warn"), 0o600))
 	}
 	mount := fmt.Sprintf("mount --bind %q %q && mount --bind %q %q", s.file, mountedFile, level, mountedLevel)
-	inner := itself(t, mount, "serve", "--config", mountedFile)
+	inner := itself(t, mount, "serve", openAdmin, "--config", mountedFile)
 	cmd := exec.Command("unshare", append([]string{"--mount"}, inner.Args...)...)
 	cmd.Env = inner.Env
 	p := launch(t, cmd).ready(s)

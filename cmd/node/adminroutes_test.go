@@ -38,7 +38,7 @@ const (
 )
 
 // addedRoutes has the role of each route that version 0.10 does not have, such as "GET /things": "viewer".
-var addedRoutes = map[string]string{}
+var addedRoutes = map[string]string{"POST " + control.TicketsPath: "viewer"}
 
 var routeParameter = regexp.MustCompile(`\{\w+\}`)
 
@@ -124,6 +124,9 @@ type startNodes func(t *testing.T, access config.Admin, withGateway bool) []stri
 
 func startHere(t *testing.T, access config.Admin, withGateway bool) []string {
 	cfg := settings(t.TempDir())
+	if len(access.Tokens) == 0 {
+		access.Anonymous = "admin" // as 0.10 without tokens
+	}
 	cfg.Admin = access
 	core := run(t, cfg).ready()
 	if !withGateway {

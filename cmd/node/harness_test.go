@@ -39,6 +39,7 @@ func settings(dir string) config.Config {
 	c.Node.Listen, c.Node.AdminListen = "127.0.0.1:0", "127.0.0.1:0"
 	c.Node.ClusterListen, c.Node.GossipListen = "127.0.0.1:0", "127.0.0.1:0"
 	c.Cluster.Partitions = 8
+	c.Admin.Anonymous = "admin"
 	c.Outbound.AllowPrivate = []string{"127.0.0.1"} // the backends of customers
 	c.StateEvents.VacatedDelay, c.StateEvents.RestartGrace = 100*time.Millisecond, time.Minute
 	c.StateEvents.ReconnectGrace = new(time.Duration(0)) // the clients of these tests do not return

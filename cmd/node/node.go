@@ -26,6 +26,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/billing/recorder"
+	"innkeeper/transport/control"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/tracing"
@@ -76,6 +77,8 @@ type Options struct {
 	// Level is the feature level that the node announces; 0 is the newest. For simulations of downgrades.
 	Level raftstore.Level
 
+	// RuntimeDir is where a node without a data directory keeps its generated admin token; "" is the system's temporary directory.
+	RuntimeDir string
 	// TrustAdmin lets everybody use the control API where there are no tokens, from whatever address. For simulations, whose
 	// networks have no loopback.
 	TrustAdmin bool
@@ -102,6 +105,9 @@ type Node struct {
 	tracer   *tracing.Tracer               // nil: tracing is off
 	addr     atomic.Pointer[addresses]     // as bound: port 0 and names are resolved when they are
 	waits    atomic.Pointer[dnswait.Error] // what Run waits for; nil for nothing
+
+	localToken func() control.LocalToken
+	tokenDir   atomic.Pointer[string] // temporary; nil if the token is in the data directory
 
 	findings    *findings.Set
 	ownFindings atomic.Pointer[[]config.Problem] // without Options.Findings
@@ -136,6 +142,7 @@ func New(o Options) (*Node, error) {
 	if n.net == nil {
 		n.net = hostNet{}
 	}
+	n.localToken = sync.OnceValue(n.loadLocalToken)
 	var err error
 	if n.keys, err = secure.New(n.log, n.cfg.Cluster.Secrets); err != nil {
 		return nil, fmt.Errorf("cluster.secrets: %w", err)
@@ -193,6 +200,7 @@ func (e *StartError) Unwrap() error { return e.error }
 // the node cannot go on; a *StartError says that it could not begin.
 func (n *Node) Run(ctx context.Context) error {
 	defer close(n.done)
+	defer n.removeTokenDir()
 	defer n.dialer.Close()
 	defer n.issuers.Close()
 	defer func() {

@@ -81,7 +81,7 @@ export async function startCentrifugoCluster(app = {}, configure = () => ({})) {
     };
     const file = join(dir, `node${i}.yaml`);
     const more = configure(i);
-    await writeFile(file, JSON.stringify({ ...more, node: { ...node, ...more.node }, apps: [{ id: 'demo', keys: [{ key, capability: { '*': ['*'] } }], centrifugo, ...app }] }));
+    await writeFile(file, JSON.stringify({ admin: { anonymous: 'admin' }, ...more, node: { ...node, ...more.node }, apps: [{ id: 'demo', keys: [{ key, capability: { '*': ['*'] } }], centrifugo, ...app }] }));
     const child = spawn(binary, ['serve', '--config', file], { stdio: ['ignore', 'ignore', 'pipe'] });
     child.stderr.on('data', (d) => (output += d));
     nodes.push({ child, exited: once(child, 'exit') });

@@ -58,7 +58,7 @@ before(async () => {
   broker = `http://${clientAt}`;
   await writeFile(join(dir, 'node.yaml'), JSON.stringify({
     node: { name: 'fra-1', data_dir: join(dir, 'data'), listen: clientAt, admin_listen: adminAt, cluster_listen: clusterAt, gossip_listen: gossipAt },
-    outbound: { allow_private: ['127.0.0.1'] },
+    admin: { anonymous: 'admin' }, outbound: { allow_private: ['127.0.0.1'] },
     apps: [{ id: 'demo', plan: 'misspelled', keys: [{ key: 'demo.root:secret', capability: { '*': ['*'] } }] }],
   }));
   node = spawn(binary, ['serve', '--config', join(dir, 'node.yaml')], { stdio: 'ignore' });

@@ -55,7 +55,7 @@ async function startNode(i, all, gossip, url) {
       id: 'demo', keys: [{ key, capability: { '[*]*': ['*'] } }], namespaces: [{ id: 'kept', persist: '72h' }, { id: 'phone', loss_grace: '10m' }],
       rules: [{ id: 'state', source: 'channel.state', target: { url, format: 'innkeeper' } }],
     }],
-    state_events: { vacated_delay: '1s' }, channels: { idle_close: '2s' }, log: { level: 'warn' },
+    state_events: { vacated_delay: '1s' }, channels: { idle_close: '2s' }, log: { level: 'warn' }, admin: { anonymous: 'admin' },
   };
   const file = join(dir, `n${i}.yaml`);
   await writeFile(file, JSON.stringify(config)); // JSON is YAML

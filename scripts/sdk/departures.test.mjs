@@ -16,7 +16,9 @@ import WebSocket from 'ws';
 import { secret, token } from './centrifuge-cluster.mjs';
 import { launchBrowser } from './devtools.mjs';
 import { eventually } from './faults.mjs';
-import { freeBase, key, serve } from './server.mjs';
+import { freeBase, key, serve, useOwnKey } from './server.mjs';
+
+useOwnKey();
 
 const all = process.env.DEPARTURES === 'all';
 const slackSeconds = all ? 5 : 20; // for a busy machine
@@ -103,7 +105,7 @@ async function startNode(settings) {
     apps: [{
       id: 'demo', keys: [{ key }],
       rules: [{ id: 'state', source: 'channel.state', target: { url: `http://127.0.0.1:${site.address().port}/webhook`, format: 'innkeeper' } }],
-      pusher: { app_id: '1', key: 'demo', secret: 'secret', public_channels: true },
+      pusher: { app_id: '1', key: 'demo', secret: 'proxied', public_channels: true },
       centrifugo: {
         client: { token: { hmac_secret_key: secret }, allowed_origins: ['*'] }, channel: { namespaces: [{ name: 'public' }] },
         sse: enabled, http_stream: enabled, uni_websocket: enabled, uni_sse: enabled, uni_http_stream: enabled,

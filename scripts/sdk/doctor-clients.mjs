@@ -13,9 +13,9 @@ import { key, queue, within } from './server.mjs';
 
 export const app = {
   keys: [{ key, capability: { '[*]*': ['*'] } }],
-  pusher: { app_id: '1', key: 'pusher-key', secret: 'pusher-secret' },
+  pusher: { app_id: '1', key: 'pusher-key', secret: 'pusher-proxied' },
   centrifugo: {
-    sse: { enabled: true }, http_api: { key: 'api-key' }, client: { token: { hmac_secret_key: 'token-secret' } },
+    sse: { enabled: true }, http_api: { key: 'api-proxied' }, client: { token: { hmac_secret_key: 'token-proxied' } },
     channel: { without_namespace: { allow_subscribe_for_client: true } },
   },
 };
@@ -63,7 +63,7 @@ async function pusher({ port, id, defer }) {
 
 /** @param {Target} target @returns {Promise<Subscriber>} */
 async function centrifuge({ port, id, defer }) {
-  const client = new Centrifuge(`wss://${host}:${port}/connection/websocket`, { websocket: WebSocket, token: jwt({}, { sub: id }, 'token-secret') });
+  const client = new Centrifuge(`wss://${host}:${port}/connection/websocket`, { websocket: WebSocket, token: jwt({}, { sub: id }, 'token-proxied') });
   defer(() => client.disconnect());
   const seen = queue('a publication'), channel = `centrifuge-${id}`;
   const subscription = client.newSubscription(channel).on('publication', ({ data }) => seen.push(data.text));
@@ -74,7 +74,7 @@ async function centrifuge({ port, id, defer }) {
   client.on('connecting', () => interruptions++);
   const publish = async (text) => {
     const body = JSON.stringify({ channel, data: { text } });
-    const response = await fetch(`https://${host}:${port}/api/publish`, { method: 'POST', headers: { 'X-API-Key': 'api-key' }, body });
+    const response = await fetch(`https://${host}:${port}/api/publish`, { method: 'POST', headers: { 'X-API-Key': 'api-proxied' }, body });
     assert.ok(response.ok, `status ${response.status}: ${(await response.text()).slice(0, 20)}`);
   };
   return { publish, next: () => seen.next(patience), interruptions: () => interruptions };

@@ -12,12 +12,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { eventually, serve } from './faults.mjs';
 import { prepareProxy, printed, writeCertificate } from './recipes.mjs';
-import { binary, freeBase, key, queue, serve as serveOne } from './server.mjs';
+import { binary, freeBase, key, queue, serve as serveOne, useOwnKey } from './server.mjs';
+
+useOwnKey();
 
 const long = process.env.DOCTOR === 'long';
 const nightly = { skip: !long && 'only with DOCTOR=long' };
-const pusher = { app_id: '1', key: 'pusher-key', secret: 'pusher-secret' };
-const viewerKey = 'demo.viewer:secret';
+const pusher = { app_id: '1', key: 'pusher-key', secret: 'pusher-proxied' };
+const viewerKey = 'demo.viewer:proxied';
 const proxiesPage = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
 
 let dir, ca, cluster, launched = 0;
@@ -46,7 +48,7 @@ before(async () => {
   backend = await startBackend();
   cluster = await serve(2, ['--node.trusted_proxies', '127.0.0.1'], [{ id: 'state', source: 'channel.state', target: { url: backend.url } }], {
     keys: [{ key, capability: { '[*]*': ['*'] } }, { key: viewerKey, capability: { lobby: ['subscribe'] } }],
-    pusher, centrifugo: { sse: { enabled: true }, http_api: { key: 'api-key' } },
+    pusher, centrifugo: { sse: { enabled: true }, http_api: { key: 'api-proxied' } },
   });
 });
 after(async () => {
@@ -175,34 +177,34 @@ describe('doctor', { concurrency: 3 }, () => {
 
   test("measures behind a proxy that forwards only Pusher's paths", async (t) => {
     const url = await besideWebsite(t, 'apps?/', '/app/key');
-    const report = await doctor(url, '--key', 'pusher-key:pusher-secret');
+    const report = await doctor(url, '--key', 'pusher-key:pusher-proxied');
     assertSound(report, everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel|cors/.test(name)));
     assert.match(report.of('pusher-api').detail, /\/apps\/1\/events/);
     const withAPIKey = await doctor(url);
     assert.deepEqual([withAPIKey.code, withAPIKey.of('ably').status, withAPIKey.of('pusher').status], [0, 'warning', 'ok'], withAPIKey.stdout);
-    assert.deepEqual((await doctor(url, '--key', 'centrifugo:api-key')).names('failed'), ['centrifugo']);
+    assert.deepEqual((await doctor(url, '--key', 'centrifugo:api-proxied')).names('failed'), ['centrifugo']);
   });
 
   test("measures behind a proxy that forwards only Centrifugo's paths", async (t) => {
-    const report = await doctor(await besideWebsite(t, 'connection/|api/', '/api/info'), '--key', 'centrifugo:api-key');
+    const report = await doctor(await besideWebsite(t, 'connection/|api/', '/api/info'), '--key', 'centrifugo:api-proxied');
     assertSound(report, everyCheck.filter((name) => !/ably|pusher|channel|cors/.test(name)));
   });
 
   test('names the faults of a proxy that forwards only the paths of WebSockets', async (t) => {
     const url = await besideWebsite(t, 'app/|connection/websocket', '/app/key', [['proxy_set_header Forwarded "";', '']]);
-    const report = await doctor(url, '--key', 'centrifugo:api-key');
+    const report = await doctor(url, '--key', 'centrifugo:api-proxied');
     assert.deepEqual(report.names('failed'), ['address-forgery'], report.stdout);
     assert.deepEqual(['stream-route', 'centrifugo-api'].map((name) => report.of(name).status), ['warning', 'info']);
     assert.match(report.of('address-forgery').remedy, /proxy_set_header Forwarded ""/);
-    assert.equal((await doctor(url, '--key', 'pusher-key:pusher-secret')).of('pusher-api').status, 'warning');
+    assert.equal((await doctor(url, '--key', 'pusher-key:pusher-proxied')).of('pusher-api').status, 'warning');
   });
 
   test("a secret of Pusher or Centrifugo ignores faults on Ably's paths", async (t) => {
     const plain = 'location = / { proxy_set_header Host $host; proxy_pass http://innkeeper; }\nlocation = /sse { return 404; }\nlocation / {';
     const url = `https://127.0.0.1:${await behind(t, 'nginx', [['location / {', plain]])}`;
-    assertSound(await doctor(url, '--key', 'pusher-key:pusher-secret'), everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel|cors/.test(name)));
+    assertSound(await doctor(url, '--key', 'pusher-key:pusher-proxied'), everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel|cors/.test(name)));
     for (const address of [url, `${url}/connection/websocket`]) {
-      assertSound(await doctor(address, '--key', 'centrifugo:api-key'), everyCheck.filter((name) => !/ably|pusher|channel|cors/.test(name)));
+      assertSound(await doctor(address, '--key', 'centrifugo:api-proxied'), everyCheck.filter((name) => !/ably|pusher|channel|cors/.test(name)));
     }
     const { status, remedy } = (await doctor(url)).of('ably');
     assert.match(`${status} ${remedy}`, /^failed .*PUSHER_KEY:SECRET/);
@@ -216,7 +218,7 @@ describe('doctor', { concurrency: 3 }, () => {
 
   test('names a publish route that the proxy rewrites', async (t) => {
     const url = await besideWebsite(t, 'apps?/', '/app/key', [['location / {', 'location /apps/ { proxy_pass http://innkeeper/; }\nlocation / {']]);
-    const report = await doctor(url, '--key', 'pusher-key:pusher-secret');
+    const report = await doctor(url, '--key', 'pusher-key:pusher-proxied');
     assert.deepEqual(report.names('failed'), ['pusher-api'], report.stdout);
   });
 
@@ -248,17 +250,17 @@ describe('doctor', { concurrency: 3 }, () => {
   });
 
   test('accepts the secrets of apps that have only Pusher or Centrifugo, and notices an untrusted proxy', async (t) => {
-    const node = await serveOne({ apps: [{ id: 'p', pusher }, { id: 'c', centrifugo: { path_prefix: '/shop', http_api: { key: 'api-key' } } }] });
+    const node = await serveOne({ apps: [{ id: 'p', pusher }, { id: 'c', centrifugo: { path_prefix: '/shop', http_api: { key: 'api-proxied' } } }] });
     t.after(() => node.stop());
     const withoutAbly = everyCheck.filter((name) => !['tls', 'ably', 'channel-names', 'cors'].includes(name));
-    assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-secret'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
-    assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => !/pusher|stream|long/.test(name)));
+    assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-proxied'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
+    assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-proxied'), withoutAbly.filter((name) => !/pusher|stream|long/.test(name)));
     for (const wrong of ['pusher-key:wrong', 'centrifugo:wrong', 'p.root:wrong']) {
       const refused = await doctor(`${node.url(0)}/shop`, '--key', wrong);
       assert.deepEqual(refused.names('failed'), ['key']);
       assert.match(refused.of('key').detail, /invalid credentials/);
     }
-    const proxied = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [node.port(0)])}`, '--key', 'pusher-key:pusher-secret');
+    const proxied = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [node.port(0)])}`, '--key', 'pusher-key:pusher-proxied');
     assert.deepEqual(proxied.names('failed'), ['client-address']);
     assert.match(proxied.of('client-address').remedy, /node\.trusted_proxies.*node\.client_address_header/);
   });

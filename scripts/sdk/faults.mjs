@@ -92,6 +92,7 @@ export async function serve(count, args = [], rules = [], settings = {}) {
   const nodes = [];
   const run = (i, founding = ['--node.join', join_.join(','), '--node.bootstrap_expect', String(count)]) => {
     const child = spawn(binary, ['serve', '--config', config, '--node.data_dir', join(dir, `n${i}`), '--log.level', 'warn',
+      ...(args.includes('--admin.anonymous') ? [] : ['--admin.anonymous', 'admin']),
       '--node.listen', `127.0.0.1:${port(i, 0)}`, '--node.admin_listen', `127.0.0.1:${port(i, 1)}`,
       '--node.cluster_listen', `127.0.0.1:${port(i, 2)}`, '--node.gossip_listen', `127.0.0.1:${port(i, 3)}`,
       ...founding, ...args], { stdio: ['ignore', 'inherit', 'inherit'] });

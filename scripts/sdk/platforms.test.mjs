@@ -191,11 +191,11 @@ test("soketi's variables work, also after a restart", async (t) => {
 test("Centrifugo's command opens the port in config.json", async (t) => {
   const { dir, port, spare, deploy } = await container(t);
   await writeFile(join(dir, 'config.json'), JSON.stringify({
-    http_server: { port: spare }, http_api: { key: 'api-key' }, client: { token: { hmac_secret_key: 'token-secret' } },
+    http_server: { port: spare }, http_api: { key: 'api-mounted' }, client: { token: { hmac_secret_key: 'token-mounted' } },
     channel: { namespaces: [{ name: 'chat', allow_subscribe_for_client: true }] },
   }));
   await deploy({}, /`command: (.*?)`/.exec(replacing)[1].split(' '));
-  await useCentrifuge(t, spare, 'token-secret', 'api-key');
+  await useCentrifuge(t, spare, 'token-mounted', 'api-mounted');
   assert.equal(await readiness(port), 200);
 });
 

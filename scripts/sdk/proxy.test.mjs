@@ -11,7 +11,9 @@ import Ably from 'ably';
 import { localChecks } from './ably-address.mjs';
 import { connected, name, realtime, serve } from './faults.mjs';
 import { adminLocation, kinds, prepareProxy, writeCertificate } from './recipes.mjs';
-import { freeBase, key, queue, within } from './server.mjs';
+import { freeBase, key, queue, within, useOwnKey } from './server.mjs';
+
+useOwnKey();
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // ably-js takes no certificate authority, and the certificate is our own
 

@@ -94,7 +94,7 @@ function configure(node, current, previous) {
       name: node.name, data_dir: join(dir, node.name), listen: node.at(0), admin_listen: node.at(100), cluster_listen: node.at(200),
       gossip_listen: node.at(300), join: nodes.map((n) => n.at(300)), bootstrap_expect: nodes.length,
     },
-    log: { level: 'error' }, cluster: { secrets: both('cluster') }, admin: { tokens: both('admin') },
+    log: { level: 'error' }, cluster: { secrets: both('cluster') }, admin: { tokens: both('admin'), anonymous: 'viewer' },
     apps: [{
       id: 'demo', keys: both('ably').map((key) => ({ key })), limits: { connections: connectionLimit },
       rules: [{ id: 'state', source: 'channel.state', target }, { id: 'members', source: 'channel.members', target }],

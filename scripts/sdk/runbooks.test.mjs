@@ -52,7 +52,7 @@ class Machine {
       data_dir: this.data, listen: at(0), admin_listen: at(1), cluster_listen: at(2), gossip_listen: at(3),
       join: this.site.machines.map((m) => `127.0.0.1:${m.base + 3}`), bootstrap_expect: 3, drain_spread: '500ms', ...settings,
     };
-    const config = { node, apps: [{ id: 'demo', keys: [{ key }] }], state_events: { vacated_delay: '2s', restart_grace: '15s' } };
+    const config = { node, admin: { anonymous: 'admin' }, apps: [{ id: 'demo', keys: [{ key }] }], state_events: { vacated_delay: '2s', restart_grace: '15s' } };
     await writeFile(join(this.dir, 'innkeeper.yaml'), JSON.stringify(config)); // JSON is YAML
     this.process = spawn(binary, ['serve', '--config', join(this.dir, 'innkeeper.yaml')], { stdio: ['ignore', 'pipe', 'pipe'] });
     for (const s of [this.process.stdout, this.process.stderr]) s.on('data', (d) => (this.output += d));

@@ -11,7 +11,16 @@ import { ablyAddress } from './ably-address.mjs';
 
 export const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
 
-export const key = 'demo.root:secret';
+export let key = 'demo.root:secret';
+
+// useOwnKey replaces the public key of innkeeper dev for this process. A node behind a proxy or on a network address refuses that one.
+export function useOwnKey() {
+  key = 'demo.root:proxied';
+  process.env.INNKEEPER_KEY = key;
+}
+
+// The settings with which tests use the admin listener without a token. Releases up to 0.10 behave so by default, and refuse the value.
+export const openAdmin = { anonymous: 'admin' };
 
 // freeBase finds a base port so that base + each offset is free, also of other test processes, which may use theirs later. It stays
 // below the ports that systems give to outgoing connections: one of those could be gone by the time the process listens.
@@ -81,7 +90,7 @@ export async function serve(config, program = binary) {
   return run(1, base, async (dir) => {
     const node = { data_dir: join(dir, 'data'), listen: at(0), admin_listen: at(100), cluster_listen: at(200), gossip_listen: at(300), ...config.node };
     const file = join(dir, 'innkeeper.yaml');
-    await writeFile(file, JSON.stringify({ ...config, node })); // JSON is YAML
+    await writeFile(file, JSON.stringify({ ...config, node, admin: { ...(program === binary && openAdmin), ...config.admin } })); // JSON is YAML
     return ['serve', '--config', file];
   }, program);
 }

@@ -15,12 +15,13 @@ import WebSocket from 'ws';
 import { localChecks } from './ably-address.mjs';
 import { eventually } from './faults.mjs';
 import { forWorkers, kinds, prepareProxy, printed, writeCertificate } from './recipes.mjs';
-import { binary, freeBase, key } from './server.mjs';
+import { binary, freeBase, key, openAdmin, useOwnKey } from './server.mjs';
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // the proxies' certificate is our own
 
 export const patience = 120_000;
-const secret = 'secret';
+useOwnKey();
+const secret = 'proxied';
 export const recommended = (setting) => printed('yaml').match(new RegExp(`${setting}: (\\S+)`))[1];
 const answers = (url) => fetch(url, { signal: AbortSignal.timeout(5000) }).then((r) => r.text().then(() => r.ok), () => false);
 
@@ -76,7 +77,7 @@ export class Site {
           join: Array.from({ length: cores }, (_, core) => at(core, 3)), trusted_proxies: ['127.0.0.1'],
           ...(i < cores ? { data_dir: join(dir, `n${i}`), bootstrap_expect: cores } : { role: 'gateway' }),
         },
-        state_events: lossGrace ? { loss_grace: recommended('loss_grace') } : undefined, log: { level: 'error' },
+        state_events: lossGrace ? { loss_grace: recommended('loss_grace') } : undefined, log: { level: 'error' }, admin: openAdmin,
         apps: [{
           id: 'demo', keys: [{ key }], rules, pusher: { app_id: '1', key: 'demo', secret },
           centrifugo: { client: { token: { hmac_secret_key: secret } }, channel: { namespaces: [{ name: 'presence', presence: true }] } },

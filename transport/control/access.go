@@ -17,11 +17,12 @@ import (
 
 // Access says who may do what on the admin listener.
 type Access struct {
-	// Tokens let in whoever shows one, as a Bearer token, with the role Admin. Without any tokens, named ones included, the
-	// control API lets in this machine only.
+	// Tokens let in whoever shows one, as a Bearer token, with the role Admin.
 	Tokens []string
 	// Named are tokens with a name and a role.
 	Named []Credential
+	// Local is the generated token. It is set only if NeedsLocalToken is true.
+	Local LocalToken
 	// Anonymous is what may be read without a token.
 	Anonymous Anonymous
 	// People is the key of sessions of people who sign in at an identity provider, and SignOn where they begin; "" for none.
@@ -54,7 +55,12 @@ type Identity struct {
 }
 
 // HasTokens reports whether clients can show a token at all.
-func (a *Access) HasTokens() bool { return len(a.Tokens)+len(a.Named) > 0 }
+func (a *Access) HasTokens() bool { return len(a.Tokens)+len(a.Named) > 0 || a.Local.Token != "" }
+
+// NeedsLocalToken reports whether nobody could use the admin API without a generated token.
+func (a *Access) NeedsLocalToken() bool {
+	return !a.HasTokens() && !a.Trusted && a.Anonymous != AnonymousAdmin
+}
 
 // unnamed begins the names of Access.Tokens.
 const unnamed = "admin.tokens["
@@ -64,6 +70,9 @@ func (a *Access) credentials() []Credential {
 	list := make([]Credential, 0, len(a.Tokens)+len(a.Named))
 	for i, token := range a.Tokens {
 		list = append(list, Credential{fmt.Sprintf("%s%d]", unnamed, i), Admin, token})
+	}
+	if a.Local.Token != "" {
+		list = append(list, Credential{TokenFileName, Admin, a.Local.Token})
 	}
 	return append(list, a.Named...)
 }
@@ -81,10 +90,10 @@ func TokenOf(r *http.Request) string {
 
 // Check says who asks, or why it is not let in: an error with its status.
 func (a *Access) Check(r *http.Request) (Identity, error) {
-	if !a.HasTokens() {
-		if a.Trusted {
-			return Identity{Name: "anybody", Role: Admin}, nil
-		}
+	if !a.HasTokens() && a.Trusted {
+		return Identity{Name: "anybody", Role: Admin}, nil
+	}
+	if !a.HasTokens() && a.Anonymous == AnonymousAdmin {
 		return Identity{Name: "loopback", Role: Admin}, checkLoopback(r)
 	}
 	token := TokenOf(r)
@@ -92,7 +101,7 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 		if id, ok := a.session(r, a.Clock.Now()); ok {
 			return id, nil
 		}
-		return Identity{}, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "no token: send one of admin.tokens or admin.access of the node's configuration, as Authorization: Bearer TOKEN"}
+		return Identity{}, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "no token: send " + a.expected() + ", as Authorization: Bearer TOKEN"}
 	}
 	given := sha256.Sum256([]byte(token))
 	var found Identity
@@ -102,10 +111,21 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 			found = Identity{Name: known.Name, Role: known.Role}
 		}
 	}
+	if found.Role == 0 && a.Local.Token != "" {
+		return found, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "the token is wrong: send " + a.expected()}
+	}
 	if found.Role == 0 {
 		return found, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "the token is not in admin.tokens or admin.access of the node's configuration"}
 	}
 	return found, nil
+}
+
+// expected describes the tokens that this node accepts.
+func (a *Access) expected() string {
+	if a.Local.Token != "" {
+		return "the token in the node's file " + TokenFileName + ", which it has generated because admin.tokens is not set"
+	}
+	return "one of admin.tokens or admin.access of the node's configuration"
 }
 
 // require is Check for what needs a role.
@@ -125,7 +145,7 @@ func (a *Access) require(r *http.Request, role Role) (Identity, error) {
 // MayRead reports whether a client may read what the dashboard shows.
 func (a *Access) MayRead(r *http.Request) bool {
 	_, err := a.Check(r)
-	return err == nil || a.Anonymous == AnonymousViewer
+	return err == nil || a.Anonymous.views()
 }
 
 // NameOf names a client for the audit log: by its token and its certificate.
@@ -162,10 +182,8 @@ func checkLoopback(r *http.Request) error {
 	if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); host != "localhost" && (err != nil || !ip.IsLoopback()) {
 		return refuse("the control API accepts only the host names localhost and 127.0.0.1")
 	}
-	for _, header := range []string{"Forwarded", "X-Forwarded-For"} {
-		if r.Header.Get(header) != "" {
-			return refuse("the request came through a proxy, so its origin is unknown")
-		}
+	if proxied(r) {
+		return refuse("the request came through a proxy, so its origin is unknown")
 	}
 	return nil
 }
@@ -180,6 +198,7 @@ func (a *Access) Guard(route Route, w http.ResponseWriter, r *http.Request) {
 		route.Handler(w, r)
 		return
 	}
+	a.Local.answerChallenge(w, r)
 	who, err := a.admit(route, r)
 	if err != nil {
 		Answer(w, nil, err)
@@ -207,8 +226,8 @@ func (a *Access) Guard(route Route, w http.ResponseWriter, r *http.Request) {
 
 // admit checks a request that is not public. It returns the zero Identity if anonymous clients may make it.
 func (a *Access) admit(route Route, r *http.Request) (Identity, error) {
-	readable := a.Anonymous == AnonymousViewer || a.Anonymous == AnonymousMetrics && route.Has(Metrics)
-	unprotected := a.Anonymous == AnonymousViewer && !a.HasTokens()
+	readable := a.Anonymous.views() || a.Anonymous == AnonymousMetrics && route.Has(Metrics)
+	unprotected := a.Anonymous == AnonymousAdmin && !a.HasTokens()
 	if !route.Has(Private) && (unprotected || readable && route.Role == Viewer) {
 		return Identity{}, nil
 	}

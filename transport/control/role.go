@@ -44,20 +44,23 @@ const (
 	AnonymousViewer  Anonymous = iota // all that a Viewer may read, but for /v1 and /audit
 	AnonymousMetrics                  // health and metrics
 	AnonymousNone                     // health
+	AnonymousAdmin                    // everything while no tokens are configured, and otherwise as AnonymousViewer
 )
 
+func (a Anonymous) views() bool { return a == AnonymousViewer || a == AnonymousAdmin }
+
 // AnonymousNames are the values of admin.anonymous.
-var AnonymousNames = []string{"viewer", "metrics", "none"}
+var AnonymousNames = []string{"viewer", "metrics", "none", "admin"}
 
 // ParseAnonymous reads a value of admin.anonymous; "" is the default.
 func ParseAnonymous(name string) (Anonymous, error) {
 	if name == "" {
-		return AnonymousViewer, nil
+		return AnonymousMetrics, nil
 	}
 	if i := slices.Index(AnonymousNames, name); i >= 0 {
 		return Anonymous(i), nil
 	}
-	return 0, fmt.Errorf("%q is not known; it must be viewer, metrics or none", name)
+	return 0, fmt.Errorf("%q is not known; it must be none, metrics, viewer or admin", name)
 }
 
 // Where browsers begin to sign in at an identity provider, and where it sends them back.

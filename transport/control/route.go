@@ -28,7 +28,7 @@ type Traits uint
 const (
 	Gateway      Traits = 1 << iota // gateway nodes serve it too, because it needs no partition log
 	Relayed                         // the parameter node passes it to another node
-	Private                         // it is never anonymous; without configured tokens, only this machine may use it
+	Private                         // it is never anonymous, except for this machine with admin.anonymous: admin
 	Metrics                         // admin.anonymous: metrics includes it
 	Stream                          // it has no HEAD, and its response ends when the dashboard session does
 	Unaudited                       // it changes nothing in the cluster, whatever its method

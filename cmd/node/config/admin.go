@@ -41,6 +41,9 @@ func (base checker) admin() {
 	if _, err := control.ParseAnonymous(a.Anonymous); err != nil {
 		c.bad("admin.anonymous", "%v", err)
 	}
+	if listen := c.cfg.Node.AdminListen; a.Anonymous == "admin" && exposed(listen) {
+		c.bad("admin.anonymous", "admin is allowed only on a loopback address, but node.admin_listen is %q; remove the setting, or listen on 127.0.0.1", listen)
+	}
 	for i, account := range a.OwnAccounts {
 		if account == "" || strings.TrimSpace(account) != account {
 			c.bad(fmt.Sprintf("admin.own_accounts[%d]", i), "%q is not the ID of an account; write it as innkeeper accounts list shows it", account)

@@ -9,8 +9,8 @@ import (
 // guards are settings that protect something, and what happens without them. A variable that is not set leaves an empty text behind in
 // shells and Compose files, and must not turn the protection off: none is written as such, in the file.
 var guards = map[string]string{
-	"admin.tokens":                  "the admin address would ask for no token",
-	"admin.anonymous":               "the admin address would show everything but secrets",
+	"admin.tokens":                  "the admin address would not accept the configured tokens",
+	"admin.anonymous":               "the admin address would show metrics",
 	"cluster.secrets":               "every node could join the cluster",
 	"node.admin_tls.client_ca_file": "the admin address would ask for no certificate",
 	"apps[].rules[].target.secrets": "requests would not be signed",

@@ -201,10 +201,10 @@ type Auth struct {
 
 // Admin sets who may use the admin API.
 type Admin struct {
-	Tokens []string `koanf:"tokens" help:"Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API." example:"[\"${file:/etc/innkeeper/admin.secret}\"]" reload:"yes"`
+	Tokens []string `koanf:"tokens" help:"Bearer tokens with the admin role. If no tokens are configured, the node generates one into admin.token in its data directory." example:"[\"${file:/etc/innkeeper/admin.secret}\"]" reload:"yes"`
 	// Access are tokens with a name and a role; those of Tokens have the role admin.
 	Access    []AdminAccess `koanf:"access" reload:"yes"`
-	Anonymous string        `koanf:"anonymous" help:"What the admin listener shows without a token: viewer (everything except secrets), metrics (health and metrics) or none (health only)." reload:"yes"`
+	Anonymous string        `koanf:"anonymous" help:"What the admin listener allows without a token: none (health only), metrics (health and metrics), viewer (reading everything except secrets) or admin (everything while no tokens are configured; only on a loopback address)." reload:"yes"`
 	OIDC      AdminOIDC     `koanf:"oidc"`
 
 	OwnAccounts []string `koanf:"own_accounts" help:"Accounts besides default that are yours and not a customer's, so that their problems affect the status and the alerts. Use the same value on all nodes." example:"[acme]" reload:"yes"`

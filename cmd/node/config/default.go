@@ -40,7 +40,7 @@ func Default() Config {
 		},
 		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1), BacklogBytes: 1 << 30, EraseDelay: time.Hour},
 		WebSocket: WebSocket{CompressionLevel: 1, CompressionMinSize: 256},
-		Admin:     Admin{Anonymous: "viewer"},
+		Admin:     Admin{Anonymous: "metrics"},
 		Limits:    Limits{NewApps: map[string]map[string]int{}, Plans: map[string]LimitSet{}},
 		Meter: Meter{
 			MemoryBytes: 32 << 20,

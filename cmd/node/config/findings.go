@@ -46,6 +46,22 @@ func (ps *problems) find(kind, key, format string, args ...any) {
 	ps.odd[len(ps.odd)-1].Kind = kind
 }
 
+// refuse records a finding with which serve does not start.
+func (ps *problems) refuse(kind, key, format string, args ...any) {
+	ps.find(kind, key, format, args...)
+	ps.odd[len(ps.odd)-1].Fatal = true
+}
+
+// RefuseUnsafe returns an *Error with the fatal findings, or nil if there are none. Loading does not refuse them itself, because commands
+// and innkeeper dev load configurations too.
+func RefuseUnsafe(file string, findings []Problem) error {
+	fatal := slices.DeleteFunc(slices.Clone(findings), func(p Problem) bool { return !p.Fatal })
+	if len(fatal) == 0 {
+		return nil
+	}
+	return &Error{File: file, Problems: fatal}
+}
+
 // deployment needs a valid configuration.
 func (c checker) deployment() {
 	c.openCluster()
@@ -72,7 +88,8 @@ func (c checker) openCluster() {
 		return
 	}
 	if len(secrets) == 0 {
-		c.find(KindOpenCluster, "cluster.secrets", "the cluster has no secret: %s", OpenCluster)
+		c.refuse(KindOpenCluster, "cluster.secrets", "the cluster has no secret: %s or %sCLUSTER_SECRETS to the same value on all nodes, "+
+			"such as the output of: innkeeper secret; while other nodes still run without it, use [SECRET, %s]", OpenCluster, EnvPrefix, secure.Plaintext)
 	}
 	for i, secret := range secrets {
 		if secret == secure.Plaintext {
@@ -90,14 +107,9 @@ func (c checker) openAdmin() {
 	if !exposed(n.AdminListen) || n.AdminTLS.ClientCAFile != "" {
 		return
 	}
-	const open = "the admin address is open: anyone who can reach %s can read channels, client addresses and rules"
-	switch {
-	case a.Anonymous != "viewer" && a.Anonymous != "":
-	case a.hasTokens():
-		c.find(KindOpenAdmin, "admin.anonymous", open+"; set it to metrics or none", "node.admin_listen")
-	default:
-		c.find(KindOpenAdmin, "admin.tokens", open+", download backups with all keys, and stop nodes; set admin.tokens or %sADMIN_TOKENS, "+
-			"and set admin.anonymous to metrics or none", "node.admin_listen", EnvPrefix)
+	if a.Anonymous == "viewer" {
+		c.find(KindOpenAdmin, "admin.anonymous", "the admin address is open: anyone who can reach node.admin_listen can read channels, "+
+			"client addresses and rules; set it to metrics or none")
 	}
 	for i, token := range a.Tokens {
 		c.strong(fmt.Sprintf("admin.tokens[%d]", i), token)
@@ -121,7 +133,7 @@ func (c checker) appSecrets(at string, app *App) {
 	}
 	for i := range app.Rules {
 		for j, secret := range app.Rules[i].Target.Secrets {
-			c.strong(fmt.Sprintf("%s.rules[%d].target.secrets[%d]", at, i, j), secret)
+			c.unguessable(fmt.Sprintf("%s.rules[%d].target.secrets[%d]", at, i, j), secret)
 		}
 	}
 	if p := app.Pusher; p != nil {
@@ -143,8 +155,18 @@ func (c checker) appSecrets(at string, app *App) {
 	}
 }
 
-// strong reports a secret that is set and can be guessed.
+// strong checks a secret that admits its holder to a listener.
 func (c checker) strong(key, secret string) {
+	if auth.Placeholder(secret) {
+		c.refuse(KindWeakSecret, key, "is a placeholder that anyone can guess, and other machines can reach this node; "+
+			"replace it with the output of: innkeeper secret")
+		return
+	}
+	c.unguessable(key, secret)
+}
+
+// unguessable reports a secret that is set and can be guessed.
+func (c checker) unguessable(key, secret string) {
 	if secret != "" && auth.Guessable(secret) {
 		c.find(KindWeakSecret, key, "is short or looks like a placeholder, and other machines can reach this node; "+
 			"use at least %d random characters, such as the output of: innkeeper secret", auth.UnguessableLength)
@@ -164,7 +186,7 @@ func (c checker) sources(environ []string, flags map[string]string, known []stri
 		}
 		suffix, isToken := strings.CutPrefix(name, TokenEnv)
 		if isToken && !c.cfg.Admin.hasTokens() {
-			c.find(KindIgnoredVariable, name, "is read only by commands, so this node has no admin token; to require one, set %sS%s", TokenEnv, suffix)
+			c.find(KindIgnoredVariable, name, "is read only by commands, so this node does not accept it; to configure a token, set %sS%s", TokenEnv, suffix)
 		}
 		if meant := misspelledPrefix(name, known); meant != "" {
 			c.find(KindIgnoredVariable, name, "is ignored; did you mean %s?", meant)

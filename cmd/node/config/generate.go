@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 
 	"innkeeper/cmd/internal/datadir"
 )
@@ -40,6 +42,33 @@ func generate(text []byte, environ []string) ([]Generated, error) {
 	_, _ = fill.Unmarshal(text)
 	return made, errors.Join(errs...)
 }
+
+// Ungenerated returns the files that Generate would create. Load invents their secrets.
+func Ungenerated(path string, environ []string) (files []string) {
+	text, _ := readConfig(path) // Load reports errors
+	fill := &filling{environ: environ, missing: func(file string) (string, error) {
+		files = append(files, file)
+		return invent(file)
+	}}
+	_, _ = fill.Unmarshal(text)
+	return files
+}
+
+// KeepToken returns the admin token in a file that only its owner can read. It replaces a file that is missing, damaged or readable by
+// other users with a new token.
+func KeepToken(path string) (string, error) {
+	info, err := os.Lstat(path)
+	private := err == nil && info.Mode().IsRegular() && (runtime.GOOS == "windows" || info.Mode().Perm()&0o077 == 0)
+	if private {
+		if token, err := ReadSecret(path); err == nil && generatedForm.MatchString(token) {
+			return token, nil
+		}
+	}
+	return create(path)
+}
+
+// generatedForm matches the results of rand.Text.
+var generatedForm = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
 
 // invent stands for a secret that is generated later.
 func invent(string) (string, error) { return rand.Text(), nil }

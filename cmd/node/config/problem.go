@@ -12,6 +12,8 @@ type Problem struct {
 	Text string // the value, what is allowed and what to do
 	Code int    // by which clients tell it from others; 0 for none of its own
 	Kind string `json:"-"` // of a finding that has its own check; see findings.go
+	// Fatal marks a finding that leaves a node open to strangers, so that serve refuses it; see RefuseUnsafe.
+	Fatal bool `json:"-"`
 }
 
 func (p Problem) String() string {

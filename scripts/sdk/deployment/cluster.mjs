@@ -7,8 +7,10 @@ import { eventually } from '../faults.mjs';
 import { run } from '../libraries/install.mjs';
 import { secret } from '../libraries/webhooks.mjs';
 import { forWorkers, prepareProxy, writeCertificate } from '../recipes.mjs';
-import { freeBase, key } from '../server.mjs';
+import { freeBase, key, useOwnKey } from '../server.mjs';
 import { Service, patience, recommended } from '../site.mjs';
+
+useOwnKey();
 
 export const account = 'acme';
 
@@ -68,12 +70,13 @@ export class Cluster {
         data_dir: node.data, listen: node.client, admin_listen: node.admin, cluster_listen: node.link, gossip_listen: node.gossip,
         stream_lifetime: recommended('stream_lifetime'), trusted_proxies: ['127.0.0.1'], ...node.peers,
       },
+      admin: { anonymous: 'viewer' },
       state_events: { loss_grace: recommended('loss_grace') },
       apps: [{
         id: 'demo', account, keys: [key, ...this.keys].map((key) => ({ key })), namespaces: [{ id: 'presence', persist: '72h' }],
         rules: ['state', 'members'].map((id) => ({ id, source: `channel.${id}`, target: { url: this.receiverURL, secrets: [secret] } })),
-        pusher: { app_id: '1', key: 'demo', secret: 'secret' },
-        centrifugo: { client: { token: { hmac_secret_key: 'secret' } }, channel: { namespaces: [{ name: 'presence', presence: true }] } },
+        pusher: { app_id: '1', key: 'demo', secret: 'proxied' },
+        centrifugo: { client: { token: { hmac_secret_key: 'proxied' } }, channel: { namespaces: [{ name: 'presence', presence: true }] } },
       }],
     }));
   }

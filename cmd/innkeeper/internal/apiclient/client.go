@@ -52,7 +52,12 @@ func (s Client) RelayedTo(node string) Client {
 func (s Client) HasToken() bool { return s.token != "" }
 
 // Transport returns the connection settings, which callers may change before the first request.
-func (s Client) Transport() *http.Transport { return s.HTTP.Transport.(*http.Transport) }
+func (s Client) Transport() *http.Transport {
+	if t, ok := s.HTTP.Transport.(localTokens); ok {
+		return t.Transport
+	}
+	return s.HTTP.Transport.(*http.Transport)
+}
 
 // Segment escapes one path segment. Unlike url.PathEscape, it also escapes "." and "..".
 func Segment(text string) string {

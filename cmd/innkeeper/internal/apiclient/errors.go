@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/control"
 )
 
 // Refusal is an error response from a node.
@@ -36,7 +37,7 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 		text += fmt.Sprintf(": %.200q", line)
 	}
 	if resp.StatusCode == http.StatusUnauthorized && strings.Contains(text, "admin.tokens") {
-		text = explainAdminToken(resp.Request)
+		text = explainAdminToken(resp, text)
 	}
 	if resp.StatusCode == http.StatusNotFound && strings.Contains(text, unknownRouteHint) {
 		text = fmt.Sprintf("the node at %s does not support this request, probably because this command is of a later version; "+
@@ -46,9 +47,22 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 }
 
 // explainAdminToken replaces the node's advice, which is written for HTTP clients, with that for a command.
-func explainAdminToken(refused *http.Request) string {
+func explainAdminToken(refused *http.Response, advice string) string {
 	const remedy = " with --token, or in the variable " + config.TokenEnv + " or " + config.TokenEnv + config.FileSuffix
-	if refused.Header.Get("Authorization") == "" {
+	sentToken := refused.Request.Header.Get("Authorization") != ""
+	if text := explainLocalToken(refused); text != "" {
+		return text
+	}
+	if strings.Contains(advice, control.TokenFileName) {
+		problem := "no token"
+		if sentToken {
+			problem = "the token is wrong"
+		}
+		return fmt.Sprintf("%s: the node at %s accepts only the token that it has generated, because admin.tokens is not set\n"+
+			"run the command on that node's machine without a token, or set the same admin.tokens on all nodes and pass one%s",
+			problem, refused.Request.URL.Host, remedy)
+	}
+	if !sentToken {
 		return "no token: pass one of admin.tokens or admin.access of the node's configuration" + remedy
 	}
 	return "the token is not in admin.tokens or admin.access of the node's configuration; pass another" + remedy

@@ -12,7 +12,7 @@ import (
 type OperatorFlags struct {
 	TrustFlags
 	Admin string `default:"127.0.0.1:8180" placeholder:"HOST:PORT" group:"which" help:"Admin address of any node; also as $INNKEEPER_ADMIN. Default: ${default}."`
-	Token string `placeholder:"TOKEN" group:"which" help:"Admin token from admin.tokens or admin.access. Other local users can see flags, so prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE."`
+	Token string `placeholder:"TOKEN" group:"which" help:"Admin token from admin.tokens or admin.access. Other local users can see flags, so prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE. Default: the generated token of a node on this machine."`
 }
 
 // Open returns the client for the admin address. It ignores an unreadable token file, because reads may need no token.
@@ -20,6 +20,9 @@ func (f OperatorFlags) Open(env terminal.Env) (Client, error) {
 	base, err := f.TrustFlags.Open(env, "admin", f.Admin)
 	if err == nil {
 		base.token, _ = f.readToken(env)
+	}
+	if err == nil && base.token == "" {
+		base.HTTP.Transport = localTokens{base.Transport()}
 	}
 	return base, err
 }

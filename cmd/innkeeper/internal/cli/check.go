@@ -20,6 +20,7 @@ type ConfigCmd struct {
 	Example exampleCmd      `cmd:"" help:"Print a starter configuration file."`
 	Import  configImportCmd `cmd:"" help:"Convert the configuration of another server."`
 	Apply   configApplyCmd  `cmd:"" help:"Apply the apps in a configuration file to all nodes."`
+	Keys    configKeysCmd   `cmd:"" help:"Print the API keys of a configuration file, with their secrets."`
 	Show    configShowCmd   `cmd:"" help:"Show the configuration that is in effect on a node."`
 }
 

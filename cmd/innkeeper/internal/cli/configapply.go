@@ -84,7 +84,7 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	if c.JSON {
 		to = env.Stderr
 	}
-	configsource.PrintGenerated(to, made, cfg)
+	configsource.PrintGenerated(to, made, c.File)
 	// Only apps are applied, and the variables here are not those of the nodes.
 	aboutNodes := func(p config.Problem) bool { return p.Kind != "" && !strings.HasPrefix(p.Key, "apps") }
 	printFindings(env, append(slices.DeleteFunc(warnings, aboutNodes), ignored...))

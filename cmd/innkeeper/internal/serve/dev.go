@@ -50,7 +50,7 @@ func NewDevCmd() DevCmd { return DevCmd{Settings: settingFlags(DevDefaults(), de
 func (DevCmd) Help() string {
 	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
 
-The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id, which it ignores in a file. Two defaults differ: log.level is warn, and auth.apps_api is true.
+The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id, which it ignores in a file. Three defaults differ: log.level is warn, auth.apps_api is true, and admin.anonymous is admin if --listen is a loopback address.
 
 Examples:
   innkeeper dev
@@ -68,6 +68,7 @@ func DevDefaults() config.Config {
 	base := config.Default()
 	base.Log.Level = "warn" // the screen tells what matters
 	base.Auth.AppsAPI = true
+	base.Admin.Anonymous = "admin"
 	return base
 }
 
@@ -130,6 +131,9 @@ func (c DevCmd) general(environ []string) (cfg config.Config, ownApps bool, err 
 		}
 	}
 	base := DevDefaults()
+	if !node.Loopback(c.Listen) {
+		base.Admin = config.Default().Admin
+	}
 	app := config.App{ID: "demo", Lifecycle: true, Keys: []config.Key{{Key: apiclient.DevKey, Capability: map[string][]string{"[*]*": {"*"}}}}}
 	app.Pusher, app.Centrifugo = devPusher(), devCentrifugo()
 	if c.Webhook != "" && c.format() == dispatch.Pusher {

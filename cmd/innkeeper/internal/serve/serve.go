@@ -94,6 +94,7 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 		return c.reload(env, n, log, level, &findings)
 	}
 	n, err = newNode(node.Options{Config: cfg, Reload: reload, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
+		RuntimeDir: env.Variable(reloadsocket.DirectoryVariable),
 		Overridden: config.Overridden(env.Environ, given(c.Settings)),
 		Findings:   func() []config.Problem { return *findings.Load() },
 		ReadApps:   func() ([]config.App, error) { return c.readApps(env) },
@@ -185,8 +186,9 @@ func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Proble
 		cfg, made, warnings, err = config.StartOver(imported.Config, path, env.Environ, given(c.Settings))
 	}
 	if err == nil {
-		configsource.PrintGenerated(env.Stdout, made, cfg)
+		configsource.PrintGenerated(env.Stdout, made, path)
 		warnings = append(warnings, addExpectedPorts(&cfg.Node, env, importedAddress(imported))...)
+		err = config.RefuseUnsafe(path, warnings)
 	}
 	if c.strayVariables {
 		warnings = append(warnings, config.Problem{Key: "CENTRIFUGO_*", Text: "these variables are ignored, because the cluster already has other apps; " +

@@ -83,8 +83,8 @@ func startWithCentrifugoConfig(ctx context.Context, bin, dir string, history boo
 
 // serveCentrifugoConfig returns the command line of a node that keeps its data beside Centrifugo's configuration file.
 func serveCentrifugoConfig(bin, file string, n *process.Node) []string {
-	return []string{
+	return append([]string{
 		bin, "serve", "--centrifugo-config", file, "--node.data_dir", filepath.Join(filepath.Dir(file), "data"),
 		"--node.admin_listen", n.Admin, "--node.cluster_listen", n.Cluster, "--node.gossip_listen", n.Gossip,
-	}
+	}, n.AccessFlags(bin)...)
 }

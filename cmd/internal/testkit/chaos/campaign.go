@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cluster/secure"
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/process"
@@ -119,6 +120,14 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	if pl.secrets {
 		if c.rotation, err = newRotation(c.ps.procs); err != nil {
 			return err
+		}
+	}
+	if pl.network && !pl.secrets {
+		secret := secure.NewSecret()
+		for _, p := range c.ps.procs {
+			if err := p.setSecrets(secret); err != nil {
+				return err
+			}
 		}
 	}
 	if pl.network {

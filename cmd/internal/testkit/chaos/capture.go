@@ -181,7 +181,11 @@ func (c *capture) configure() error {
 		n.In = inNamespace(nodeName(hubPid(), i))
 		c.nodes = append(c.nodes, n)
 	}
-	if err := process.Configure(c.nodes, fmt.Sprintf("admin: {tokens: [%q]}\napps:\n- {id: demo, keys: [{key: %q, capability: {\"*\": [\"*\"]}}]}\n", c.token, demoKey)); err != nil || !c.closed {
+	common := fmt.Sprintf("admin: {tokens: [%q]}\napps:\n- {id: demo, keys: [{key: %q, capability: {\"*\": [\"*\"]}}]}\n", c.token, demoKey)
+	if !c.closed {
+		common += fmt.Sprintf("cluster: {secrets: [%s]}\n", secure.Plaintext)
+	}
+	if err := process.Configure(c.nodes, common); err != nil || !c.closed {
 		return err
 	}
 	cert, key := filepath.Join(c.dir, "tls.crt"), filepath.Join(c.dir, "tls.key")

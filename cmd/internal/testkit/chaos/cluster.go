@@ -10,7 +10,8 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-const demoKey = "demo.root:secret"
+// demoKey is no placeholder, with which nodes in network namespaces would not start.
+const demoKey = "demo.root:chaos"
 
 // guest reads what clients may, operator what nodes say to those who run them.
 var (

@@ -46,7 +46,7 @@ const (
 	podTalkers  = 12               // clients that publish and listen; each channel has four
 	podRate     = 120              // messages per second together
 	podCalm     = 5 * time.Second  // without a failed probe, before the next step
-	talkKey     = "talk.root:secret"
+	talkKey     = "talk.root:chaos"
 )
 
 // podConfig is the configuration of docs/operate/operations.md for Kubernetes, with apps for the clients. What of it depends on the number
@@ -59,7 +59,8 @@ const podConfig = `node:
   gossip_listen: 0.0.0.0:7910
   cluster_advertise: ${POD_NAME}.innkeeper:7900
   gossip_advertise: ${POD_IP}:7910
-%sapps:
+%scluster: {secrets: [q7Vd2LxR9mKc4TfZ8hWb3NsY6gJp5EuA]}
+apps:
 - id: demo
   keys: [{key: %q, capability: {"[*]*": ["*"]}}]
   rules: [{id: state, source: channel.state, target: {url: %q, format: innkeeper}}]

@@ -89,6 +89,7 @@ func (m *machine) config() config.Config {
 	cfg := config.Default()
 	cfg.Node.DataDir = ""
 	cfg.Outbound.AllowPrivate = []string{"10.0.0.0/8"} // the backends of customers
+	cfg.Admin.Anonymous = "viewer"
 	cfg.Node.Listen = fmt.Sprintf("%s:%d", m.ip, clientPort)
 	cfg.Node.AdminListen = fmt.Sprintf("%s:%d", m.ip, adminPort)
 	cfg.Node.ClusterListen = fmt.Sprintf("%s:%d", m.ip, clusterPort)

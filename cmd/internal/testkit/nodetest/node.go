@@ -52,6 +52,7 @@ func newNode(c *Cluster, index int) *Node {
 	cfg.Node.Centrifugo.GRPCListen = ip + grpcPort
 	cfg.Cluster.Partitions = 8
 	cfg.Outbound.AllowPrivate = []string{"10.0.0.0/8"} // the backends of customers
+	cfg.Admin.Anonymous = "viewer"
 	if cores+c.options.Gateways > 1 {
 		cfg.Node.BootstrapExpect = cores
 		for i := range cores {

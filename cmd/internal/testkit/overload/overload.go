@@ -16,8 +16,8 @@ import (
 
 // The cluster must have these apps, with keys that allow everything.
 const (
-	LoudApp, LoudKey   = "loud", "loud.root:secret"
-	QuietApp, QuietKey = "quiet", "quiet.root:secret"
+	LoudApp, LoudKey   = "loud", "loud.root:overload"
+	QuietApp, QuietKey = "quiet", "quiet.root:overload"
 )
 
 // Node holds the addresses of a node.

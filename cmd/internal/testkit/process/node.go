@@ -95,7 +95,7 @@ func (n *Node) config() string { return filepath.Join(n.Dir, "config.yaml") }
 // Start runs the node. Its output goes to the file log in its directory.
 func (n *Node) Start(bin string, flags ...string) error {
 	// "ip netns exec" in n.In becomes the program: the process is the node.
-	p, err := Start(filepath.Join(n.Dir, "log"), slices.Concat(n.In, []string{bin, "serve", "--config", n.config()}, flags)...)
+	p, err := Start(filepath.Join(n.Dir, "log"), slices.Concat(n.In, []string{bin, "serve", "--config", n.config()}, n.AccessFlags(bin), flags)...)
 	if err != nil {
 		return err
 	}

@@ -95,6 +95,7 @@ func (n *Node) config() config.Config {
 	cfg := config.Default()
 	cfg.Node.DataDir = ""
 	cfg.Outbound.AllowPrivate = []string{"10.0.0.0/8"} // the backends of customers
+	cfg.Admin.Anonymous = "viewer"
 	n.locate(&cfg)
 	cfg.Node.Listen = fmt.Sprintf("%s:%d", n.IP, clientPort)
 	cfg.Node.AdminListen = fmt.Sprintf("%s:%d", n.IP, adminPort)

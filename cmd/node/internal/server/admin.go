@@ -37,6 +37,9 @@ func (s *Server) RebuildAdmin() {
 	access := AccessOf(settings)
 	access.Clock, access.SignedOut, access.Trusted = s.cfg.View.Clock, logadapter.SignedOut{Log: s.cfg.View.Log}, s.cfg.TrustAdmin || mutualTLS
 	access.Current = s.access.Load
+	if access.NeedsLocalToken() {
+		access.Local = s.cfg.LocalToken()
+	}
 
 	table, err := control.NewTable(s.allRoutes(access, settings), s.elsewhere)
 	if err != nil {
@@ -51,7 +54,7 @@ func (s *Server) RebuildAdmin() {
 	// The PROXY protocol is not accepted here, because a client on the proxy's machine would appear to be local. A request with proxy
 	// headers never does.
 	h := dashboard.Welcome(dashboardPath, s.env.Resources.OperatorBodies(http.HandlerFunc(serve), control.Fail))
-	h = s.proxies.Handler(control.Limit(s.perAddress.Operators(access, h)))
+	h = s.proxies.Handler(control.Limit(s.tickets.Redeem(s.perAddress.Operators(access, h))))
 	h = s.proxies.FromHeader(s.env.Config.Node.ClientAddressHeader, h)
 	if mutualTLS {
 		h = s.cfg.Certs.RequireClientCertificate(h)
@@ -127,6 +130,8 @@ func (s *Server) browserRoutes(access *control.Access, settings config.Admin) []
 			Summary: "below " + ClientAPIPath + ", the client API (WebSocket and reads) for the dashboard; needs a key or token"},
 		{Path: control.SessionPath, Role: control.Public, Traits: control.Unaudited, Handler: access.Session,
 			Summary: "the dashboard session; POST with a token signs in, DELETE signs out"},
+		{Method: "POST", Path: control.TicketsPath, Role: control.Viewer, Traits: control.Private, Handler: s.tickets.Issue(access),
+			Summary: "a single-use ticket that signs a browser in with the request's token"},
 		{Method: "GET", Path: control.SignOnPath, Role: control.Public, Traits: control.No405, Handler: start},
 		{Method: "GET", Path: control.SignedOnPath, Role: control.Public, Traits: control.No405, Handler: finish},
 	}

@@ -52,12 +52,16 @@ type Config struct {
 	HasApp   func(app string) bool
 	// TrustAdmin opens the control API to every address while no tokens are configured.
 	TrustAdmin bool
+	// LocalToken returns the generated admin token, and creates it on the first call.
+	LocalToken func() control.LocalToken
 }
 
 // Server must receive all routes and wrappers before Build is called.
 type Server struct {
 	// Metrics is served at /metrics.
 	Metrics *admin.Registry
+
+	tickets control.Tickets
 	// Routes is the table of the admin listener, from Build on.
 	Routes atomic.Pointer[control.Table]
 

@@ -16,11 +16,12 @@ export const forgetProof = () => localStorage.removeItem(place);
 export const allows = (role, needed) => roles.indexOf(role) >= roles.indexOf(needed);
 
 /**
- * Exchanges a token for a session. The token is not stored.
- * @param {string} token
+ * Exchanges a token, or the ticket of a link, for a session. Neither is stored.
+ * @param {string} secret
+ * @param {'token' | 'ticket'} [kind]
  */
-export async function startSession(token) {
-  const answer = await fetch('../session', { method: 'POST', body: new URLSearchParams({ token }) });
+export async function startSession(secret, kind = 'token') {
+  const answer = await fetch('../session', { method: 'POST', body: new URLSearchParams({ [kind]: secret }) });
   if (answer.status === 401) throw new Error('this server does not know the token');
   if (!answer.ok) {
     const body = await answer.json().catch(() => null);

@@ -22,6 +22,12 @@ $('sign-in').addEventListener('submit', async (event) => {
   button.disabled = false;
 });
 
+const ticket = /^#ticket=(\w+)$/.exec(location.hash)?.[1]; // from innkeeper dashboard
+if (ticket) {
+  history.replaceState(null, '', location.pathname);
+  await startSession(ticket, 'ticket').catch((e) => say($('problem'), `Not signed in: ${e.message}.`));
+}
+
 const answer = await fetch('../session').catch(() => null);
 const { reads, signOn } = answer?.ok ? await answer.json() : {};
 if (reads) location.replace(`./${location.hash}`);

@@ -1,0 +1,40 @@
+package process
+
+import (
+	"net/netip"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+var anonymousSetting = regexp.MustCompile(`\banonymous: `)
+
+// closedByDefault caches the results of isClosedByDefault by program.
+var closedByDefault sync.Map
+
+// isClosedByDefault reports whether a program generates admin.token. Earlier releases are open by default, and refuse
+// admin.anonymous: admin.
+func isClosedByDefault(bin string) bool {
+	closed, known := closedByDefault.Load(bin)
+	if !known {
+		help, _ := exec.Command(bin, "serve", "--help").Output() // starting the node reports a broken program
+		closed = slices.Contains(strings.Fields(string(help)), "admin.token")
+		closedByDefault.Store(bin, closed)
+	}
+	return closed.(bool)
+}
+
+// AccessFlags returns the flags of serve with which tests need no token on a loopback address, and none for reading on other addresses.
+func (n *Node) AccessFlags(bin string) []string {
+	text, _ := os.ReadFile(n.config()) // a node may have no file
+	if anonymousSetting.Match(text) || !isClosedByDefault(bin) {
+		return nil
+	}
+	if address, err := netip.ParseAddrPort(n.Admin); err == nil && address.Addr().IsLoopback() {
+		return []string{"--admin.anonymous=admin"}
+	}
+	return []string{"--admin.anonymous=viewer"}
+}
