@@ -13,7 +13,7 @@
 # Any value can contain these references. A missing variable or file is an error.
 #   ${NAME}            an environment variable, as in {key: "demo.root:${ROOT_SECRET}"}
 #   ${file:PATH}       the contents of a file, without the trailing line break
-#   ${generated:PATH}  the same, but a missing file is created with a random secret, and the resulting key is printed once
+#   ${generated:PATH}  the same, but a missing file is created with a random secret; "innkeeper config keys FILE" prints the resulting key
 #   $${                a literal ${
 #
 # SIGHUP reloads this file. docs/reference/configuration.md shows which settings require a restart instead.
@@ -323,16 +323,16 @@ channels:
 
 # Access to the admin listener (docs/deploy/access.md).
 admin:
-  # Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API.
+  # Bearer tokens with the admin role. If no tokens are configured, the node generates one into admin.token in its data directory.
   # Generate one with: innkeeper secret
   # tokens: ["${file:/etc/innkeeper/admin.secret}"]
   # Named tokens with a role. viewer reads everything except secrets, operator also manages nodes, and admin has full access. The name appears
   # in the audit log.
   # access:
   # - {name: grafana, role: viewer, token: "${file:/etc/innkeeper/grafana.token}"}
-  # What can be read without a token: viewer (the dashboard, channels, client addresses and rules), metrics (health and metrics) or none
-  # (health only).
-  anonymous: viewer
+  # What is allowed without a token: none (health only), metrics (health and metrics), viewer (the dashboard, channels, client addresses
+  # and rules) or admin (everything while no tokens are configured; only on a loopback address).
+  anonymous: metrics
   # Accounts besides default that are yours and not a customer's, so that their problems affect the status and the alerts.
   # own_accounts: [acme]
   # Single sign-on to the dashboard with OpenID Connect.
@@ -424,8 +424,8 @@ cluster:
   feature_level: 0
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
-  # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can
-  # join the cluster and read every key. Generate one with "innkeeper secret". The first is used, and all are accepted (docs/deploy/security.md).
+  # Shared secrets that authenticate nodes and encrypt their traffic. Required unless cluster_listen and gossip_listen are on
+  # localhost. Generate one with "innkeeper secret". The first is used, and all are accepted (docs/deploy/security.md).
   # secrets: ["${file:/run/secrets/innkeeper-cluster}"]
 
 log:

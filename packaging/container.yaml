@@ -12,5 +12,5 @@ node:
 apps:
 - id: main
   keys:
-  # The secret is generated and logged on the first start.
+  # The secret is generated on the first start. To print the key, run: innkeeper config keys
   - {key: "main.root:${generated:/data/root.secret}", capability: {"[*]*": ["*"]}}

@@ -795,6 +795,20 @@ paths:
                 type: object
         default:
           $ref: '#/components/responses/Error'
+  /sign-in-tickets:
+    post:
+      operationId: createSignInTicket
+      summary: Create a ticket that signs a browser in with the bearer token
+      description: POST /session on the same node accepts it once within 5 minutes, in the form field ticket.
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /session:
     get:
       operationId: getSession
@@ -918,7 +932,7 @@ components:
     token:
       type: http
       scheme: bearer
-      description: A token from admin.tokens or admin.access.
+      description: A token from admin.tokens or admin.access, or else the generated one in the file admin.token.
   parameters:
     pageLimit: {name: limit, in: query, description: "Page size, up to 1000. If there are more, the field next and a Link header name the next page.", schema: {type: integer}}
     pageAfter: {name: after, in: query, description: The field next of the previous page., schema: {type: string}}

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { binary, freeBase, key } from './server.mjs';
 
-export const secret = 'token-secret';
+export const secret = 'token-signer';
 
 export function token(claims) {
   const encode = (part) => Buffer.from(JSON.stringify(part)).toString('base64url');

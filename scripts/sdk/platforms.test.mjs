@@ -170,9 +170,9 @@ test('the dashboard and backups need the token, also if it was forgotten', async
   const { dir, port, deploy } = await container(t), recipe = platforms.split('## Open the dashboard')[1], admin = `127.0.0.1:${port + 1}`;
   const variables = variablesOf(recipe), token = variables.INNKEEPER_ADMIN_TOKENS;
   const statusOf = async (path, headers = {}) => (await fetch(`http://${admin}${path}`, { headers: { 'X-Forwarded-For': '203.0.113.5', ...headers } })).status;
-  for (const [env, refusal] of [[pasted(recipe), 403], [variables, 401]]) {
+  for (const env of [pasted(recipe), variables]) {
     await deploy({ ...env, INNKEEPER_NODE_ADMIN_LISTEN: admin });
-    for (const path of ['/backup', '/channels', '/metrics', '/v1/apps']) assert.equal(await statusOf(path), refusal, path);
+    for (const path of ['/backup', '/channels', '/metrics', '/v1/apps']) assert.equal(await statusOf(path), 401, path);
   }
   assert.equal(await statusOf('/channels', { Authorization: `Bearer ${token}` }), 200);
   await writeFile(join(dir, 'admin.secret'), token);

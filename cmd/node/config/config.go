@@ -284,7 +284,7 @@ type Cluster struct {
 	// ID, when set, must equal the cluster id in the data dir.
 	ID string `koanf:"id" help:"Expected cluster ID, as shown by innkeeper cluster status. The node refuses a data directory from any other cluster." example:"9f2c41aa6f0e4d6c"`
 	// Secrets close the cluster: see package cluster/secure.
-	Secrets []string `koanf:"secrets" help:"Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach the cluster ports can join. The first is used, and all are accepted. The entry plaintext also admits nodes without a secret." example:"[\"${file:/etc/innkeeper/cluster.secret}\"]" reload:"yes"`
+	Secrets []string `koanf:"secrets" help:"Shared secrets that authenticate nodes and encrypt their traffic. Required unless the cluster ports are on localhost. The first is used, and all are accepted. The entry plaintext also admits nodes without a secret." example:"[\"${file:/etc/innkeeper/cluster.secret}\"]" reload:"yes"`
 }
 
 // Log sets what the node says about itself.
