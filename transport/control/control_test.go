@@ -90,15 +90,15 @@ func TestEveryOperationIsServed(t *testing.T) {
 	for _, r := range list {
 		path := regexp.MustCompile(`\{[a-z]+\}`).ReplaceAllString(r.Path, "x")
 		done = ""
-		w := serve(t, &Access{}, ops, local(r.Method, path, "{}"))
+		w := serve(t, &Access{Anonymous: AnonymousAdmin}, ops, local(r.Method, path, "{}"))
 		if w.Code != 200 || done != r.id {
 			t.Errorf("%s %s: %d by %q, want %q", r.Method, r.Path, w.Code, done, r.id)
 		}
-		if w := serve(t, &Access{}, ops, local("TRACE", path, "")); w.Code != 405 || w.Header().Get("Allow") == "" {
+		if w := serve(t, &Access{Anonymous: AnonymousAdmin}, ops, local("TRACE", path, "")); w.Code != 405 || w.Header().Get("Allow") == "" {
 			t.Errorf("TRACE %s: %d, Allow %q", r.Path, w.Code, w.Header().Get("Allow"))
 		}
 	}
-	if w := serve(t, &Access{}, ops, local("GET", "/openapi.json", "")); w.Code != 200 || !json.Valid(w.Body.Bytes()) {
+	if w := serve(t, &Access{Anonymous: AnonymousAdmin}, ops, local("GET", "/openapi.json", "")); w.Code != 200 || !json.Valid(w.Body.Bytes()) {
 		t.Errorf("/openapi.json: %d", w.Code)
 	}
 	delete(ops, "me")
@@ -174,12 +174,12 @@ func TestWhoIsLetIn(t *testing.T) {
 		bend   func(*http.Request)
 		want   int
 	}{
-		{"this machine", &Access{}, func(*http.Request) {}, 200},
-		{"this machine by name", &Access{}, func(r *http.Request) { r.Host = "localhost:8180" }, 200},
-		{"this machine, IPv6", &Access{}, func(r *http.Request) { r.RemoteAddr, r.Host = "[::1]:4000", "[::1]:8180" }, 200},
-		{"another machine", &Access{}, func(r *http.Request) { r.RemoteAddr = "10.0.0.5:4000" }, 403},
-		{"a page of a name that leads here", &Access{}, func(r *http.Request) { r.Host = "evil.example" }, 403},
-		{"a proxy", &Access{}, func(r *http.Request) { r.Header.Set("X-Forwarded-For", "10.0.0.5") }, 403},
+		{"this machine", &Access{Anonymous: AnonymousAdmin}, func(*http.Request) {}, 200},
+		{"this machine by name", &Access{Anonymous: AnonymousAdmin}, func(r *http.Request) { r.Host = "localhost:8180" }, 200},
+		{"this machine, IPv6", &Access{Anonymous: AnonymousAdmin}, func(r *http.Request) { r.RemoteAddr, r.Host = "[::1]:4000", "[::1]:8180" }, 200},
+		{"another machine", &Access{Anonymous: AnonymousAdmin}, func(r *http.Request) { r.RemoteAddr = "10.0.0.5:4000" }, 403},
+		{"a page of a name that leads here", &Access{Anonymous: AnonymousAdmin}, func(r *http.Request) { r.Host = "evil.example" }, 403},
+		{"a proxy", &Access{Anonymous: AnonymousAdmin}, func(r *http.Request) { r.Header.Set("X-Forwarded-For", "10.0.0.5") }, 403},
 		{"no token", with, func(*http.Request) {}, 401},
 		{"wrong token", with, func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token+"x") }, 401},
 		{"another scheme", with, func(r *http.Request) { r.SetBasicAuth("a", token) }, 401},
@@ -247,7 +247,7 @@ func TestBadBodies(t *testing.T) {
 		if c.contentType == "" {
 			r.Header.Del("Content-Type")
 		}
-		w := serve(t, &Access{}, stub(t, decode), r)
+		w := serve(t, &Access{Anonymous: AnonymousAdmin}, stub(t, decode), r)
 		if w.Code != c.want || !strings.Contains(w.Body.String(), c.says) {
 			t.Errorf("%.40s (%s): %d %s; want %d with %s", c.body, c.contentType, w.Code, w.Body, c.want, c.says)
 		}
@@ -260,7 +260,7 @@ func TestLargeConfiguration(t *testing.T) {
 	read := func(r *Request) (any, error) { return r.Map() }
 	for _, target := range []string{"PUT /configuration", "POST /configuration/changes"} {
 		method, path, _ := strings.Cut(target, " ")
-		if w := serve(t, &Access{}, stub(t, read), local(method, Prefix+path, body)); w.Code != 200 {
+		if w := serve(t, &Access{Anonymous: AnonymousAdmin}, stub(t, read), local(method, Prefix+path, body)); w.Code != 200 {
 			t.Errorf("%s of %d bytes: %d %.200s", target, len(body), w.Code, w.Body)
 		}
 	}

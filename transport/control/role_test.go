@@ -30,7 +30,7 @@ var next = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Wri
 // TestRoles asks for one path of each kind with each token and without one, for each value of admin.anonymous.
 func TestRoles(t *testing.T) {
 	for target, want := range map[string]struct {
-		anonymous [3]int // for viewer, metrics and none
+		anonymous [3]int // for viewer, metrics and none; with tokens, admin is viewer
 		viewer    int
 		operator  int
 	}{
@@ -61,7 +61,7 @@ func TestRoles(t *testing.T) {
 		}
 		for open := range AnonymousNames {
 			got := [4]int{ask(Anonymous(open), ""), ask(Anonymous(open), viewerToken), ask(Anonymous(open), operatorToken), ask(Anonymous(open), adminToken)}
-			if wanted := [4]int{want.anonymous[open], want.viewer, want.operator, 200}; got != wanted {
+			if wanted := [4]int{want.anonymous[open%3], want.viewer, want.operator, 200}; got != wanted {
 				t.Errorf("%s, anonymous %s: %v for nobody, viewer, operator and admin; want %v", target, AnonymousNames[open], got, wanted)
 			}
 		}
@@ -71,7 +71,7 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// TestWithoutTokens: this machine may do everything, and others what the released version lets them do until reading is closed.
+// TestWithoutTokens: only admin.anonymous: admin admits this machine. Validation keeps it off network addresses.
 func TestWithoutTokens(t *testing.T) {
 	for _, c := range []struct {
 		target string
@@ -80,16 +80,18 @@ func TestWithoutTokens(t *testing.T) {
 		want   int
 	}{
 		{"GET /cluster", "10.0.0.5:4000", AnonymousViewer, 200},
-		{"GET /backup", "10.0.0.5:4000", AnonymousViewer, 200},
-		{"POST /cluster/drain", "10.0.0.5:4000", AnonymousViewer, 200},
-		{"GET /audit", "10.0.0.5:4000", AnonymousViewer, 403},
-		{"GET /cluster", "10.0.0.5:4000", AnonymousMetrics, 403},
+		{"GET /backup", "10.0.0.5:4000", AnonymousViewer, 401},
+		{"GET /backup", "127.0.0.1:4000", AnonymousViewer, 401},
+		{"POST /cluster/drain", "10.0.0.5:4000", AnonymousViewer, 401},
+		{"GET /audit", "10.0.0.5:4000", AnonymousViewer, 401},
+		{"GET /cluster", "127.0.0.1:4000", AnonymousMetrics, 401},
 		{"GET /metrics", "10.0.0.5:4000", AnonymousMetrics, 200},
-		{"GET /metrics", "10.0.0.5:4000", AnonymousNone, 403},
-		{"POST /cluster/drain", "10.0.0.5:4000", AnonymousNone, 403},
+		{"GET /metrics", "10.0.0.5:4000", AnonymousNone, 401},
 		{"GET /healthz", "10.0.0.5:4000", AnonymousNone, 200},
-		{"POST /cluster/drain", "127.0.0.1:4000", AnonymousNone, 200},
-		{"GET /audit", "127.0.0.1:4000", AnonymousNone, 200},
+		{"POST /cluster/drain", "127.0.0.1:4000", AnonymousNone, 401},
+		{"POST /cluster/drain", "127.0.0.1:4000", AnonymousAdmin, 200},
+		{"GET /audit", "127.0.0.1:4000", AnonymousAdmin, 200},
+		{"GET /audit", "10.0.0.5:4000", AnonymousAdmin, 403},
 	} {
 		method, path, _ := strings.Cut(c.target, " ")
 		r := local(method, path, "")
@@ -254,7 +256,7 @@ func TestSignInIsRefused(t *testing.T) {
 		"no token":              {a, "", "http://" + host, 401},
 		"a long form":           {a, strings.Repeat("x", 2*sessionForm), "http://" + host, 401},
 		"another origin":        {a, adminToken, "http://elsewhere.example", 403},
-		"nothing to sign in to": {&Access{}, adminToken, "http://" + host, 400},
+		"nothing to sign in to": {&Access{Anonymous: AnonymousAdmin}, adminToken, "http://" + host, 400},
 	} {
 		if w := signIn(t, c.access, c.token, c.origin); w.Code != c.want || len(w.Result().Cookies()) > 0 {
 			t.Errorf("%s: %d %s, want %d", about, w.Code, w.Body, c.want)

@@ -16,7 +16,7 @@ func TestEmptyTextOpensNothing(t *testing.T) {
 		flags    map[string]string
 		want     string // "" if the node starts
 	}{
-		"tokens of the file":                      {tokens + app, "INNKEEPER_ADMIN_TOKENS=", nil, "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is empty, so the admin address would ask for no token; write a value, or remove the variable"},
+		"tokens of the file":                      {tokens + app, "INNKEEPER_ADMIN_TOKENS=", nil, "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is empty, so the admin address would not accept the configured tokens; write a value, or remove the variable"},
 		"tokens of the file, and a comma":         {tokens + app, "INNKEEPER_ADMIN_TOKENS= ,", nil, "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is empty"},
 		"tokens of the file, and a flag":          {tokens + app, "", map[string]string{"admin.tokens": ""}, "admin.tokens (flag --admin.tokens): is empty"},
 		"tokens of a variable, and a flag":        {app, "INNKEEPER_ADMIN_TOKENS=" + token, map[string]string{"admin.tokens": ""}, "admin.tokens (flag --admin.tokens): is empty"},

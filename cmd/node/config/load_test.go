@@ -342,7 +342,7 @@ func TestRefused(t *testing.T) {
 		{"one token twice", "admin: {access: [{name: a, role: viewer, token: a-token-that-is-long}, {name: b, role: admin, token: a-token-that-is-long}]}" + app, []string{"admin.access[1].token: is also the token of admin.access[0]"}},
 		{"a list of tokens with roles", "admin: {access: [a-token-that-is-long]}" + app, []string{"admin.access[0]: is text"}},
 		{"own account", "admin: {own_accounts: ['']}" + app, []string{"admin.own_accounts[0]"}},
-		{"anonymous", "admin: {anonymous: everybody}" + app, []string{"admin.anonymous: \"everybody\" is not known; it must be viewer, metrics or none"}},
+		{"anonymous", "admin: {anonymous: everybody}" + app, []string{"admin.anonymous: \"everybody\" is not known; it must be none, metrics, viewer or admin"}},
 		{"half an identity provider", "admin: {oidc: {client_id: x}}" + app, []string{"admin.oidc.issuer: is missing"}},
 		{"an identity provider that anybody could pose as", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'http://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.issuer: \"http://login.example\" is not usable"}},
 		{"a short secret of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: short, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.client_secret: has 5 characters"}},
