@@ -63,7 +63,7 @@ func TestConfigApply(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	write(`apps: [{id: demo, keys: [{key: "demo.root:${generated:` + secret + `}", capability: {"*": ["*"]}}]}]`)
 	code, out, errs := command("config", "apply", "--admin", s.admin, "--json", file)
-	if code != terminal.ExitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "demo.root:") {
+	if code != terminal.ExitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "innkeeper config keys "+file) {
 		t.Errorf("--json with a generated secret: code %d: %s\n%s", code, out, errs)
 	}
 	write("log: {level: info}")

@@ -39,18 +39,18 @@ type commands struct {
 	Channels  cli.ChannelsCmd      `cmd:"" group:"start" help:"List the open channels of an app (--app ID), and show their occupancy."`
 	Serve     serve.Cmd            `cmd:"" group:"start" help:"Start one node of a cluster."`
 	Status    cli.ClusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
-	Dashboard cli.DashboardCmd     `cmd:"" group:"start" help:"Open the dashboard, signed in."`
 
-	Rules    cli.RulesCmd    `cmd:"" group:"use" help:"Manage webhooks and other rules, which deliver events to your backend or a queue."`
-	Usage    cli.UsageCmd    `cmd:"" group:"use" help:"Report the peak channels and other usage of each account and app, for billing."`
-	Work     workcmd.Cmd     `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
-	Workers  cli.WorkersCmd  `cmd:"" group:"use" help:"Show and manage worker groups."`
-	Events   cli.EventsCmd   `cmd:"" group:"use" help:"Follow or replay state events, such as occupied and vacated."`
-	History  cli.HistoryCmd  `cmd:"" group:"use" help:"Print the latest messages of a channel."`
-	Presence cli.PresenceCmd `cmd:"" group:"use" help:"List who is online in a channel, or enter presence."`
-	Stats    cli.StatsCmd    `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
-	Token    cli.TokenCmd    `cmd:"" group:"use" help:"Create tokens for clients."`
-	Context  cli.ContextCmd  `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
+	Dashboard cli.DashboardCmd `cmd:"" group:"use" help:"Open the dashboard, signed in."`
+	Rules     cli.RulesCmd     `cmd:"" group:"use" help:"Manage webhooks and other rules, which deliver events to your backend or a queue."`
+	Usage     cli.UsageCmd     `cmd:"" group:"use" help:"Report the peak channels and other usage of each account and app, for billing."`
+	Work      workcmd.Cmd      `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
+	Workers   cli.WorkersCmd   `cmd:"" group:"use" help:"Show and manage worker groups."`
+	Events    cli.EventsCmd    `cmd:"" group:"use" help:"Follow or replay state events, such as occupied and vacated."`
+	History   cli.HistoryCmd   `cmd:"" group:"use" help:"Print the latest messages of a channel."`
+	Presence  cli.PresenceCmd  `cmd:"" group:"use" help:"List who is online in a channel, or enter presence."`
+	Stats     cli.StatsCmd     `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
+	Token     cli.TokenCmd     `cmd:"" group:"use" help:"Create tokens for clients."`
+	Context   cli.ContextCmd   `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
 
 	Accounts   cli.AccountsCmd   `cmd:"" group:"manage" help:"Manage accounts, each of which is a customer with its apps."`
 	Apps       cli.AppsCmd       `cmd:"" group:"manage" help:"Manage apps."`

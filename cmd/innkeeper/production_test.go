@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 )
 
@@ -16,6 +17,16 @@ import (
 func imageEnvironment(t *testing.T, more ...string) []string {
 	text := strings.ReplaceAll(read(t, "../../packaging/container.yaml"), "/data/", t.TempDir()+"/")
 	return append([]string{config.FileEnv + "=" + file(t, text)}, more...)
+}
+
+func TestImageRefusesPlaceholders(t *testing.T) {
+	t.Parallel()
+	for _, variable := range []string{"INNKEEPER_SOKETI_CONFIG=env", "CENTRIFUGO_HTTP_API_KEY=key", "INNKEEPER_APP_SECRET=changeme"} {
+		check := begin(t, imageEnvironment(t, variable), nil, "config", "check")
+		if code := check.exit(); code != terminal.ExitRefused || !strings.Contains(check.err.String(), "is a placeholder") {
+			t.Errorf("%s: exit code %d: %s", variable, code, &check.err)
+		}
+	}
 }
 
 func TestImageWithVariables(t *testing.T) {
@@ -37,10 +48,9 @@ func TestImageWithVariables(t *testing.T) {
 		{append([]string{"SOKETI_PORT=6002", "PORT=6002", "SOKETI_DB_REDIS_HOST=redis"}, soketi...), "0.0.0.0:6002", "main soketi", "SOKETI_DB_REDIS_HOST"},
 		{append([]string{"INNKEEPER_NODE_AUTO_CONFIGURE=false"}, soketi...), "", "main", "INNKEEPER_SOKETI_CONFIG=env"},
 		{[]string{"SOKETI_DEBUG=1"}, "", "main", "INNKEEPER_SOKETI_CONFIG=env"},
-		{[]string{"SOKETI_DEBUG=1", "INNKEEPER_SOKETI_CONFIG=env"}, "0.0.0.0:6001", "main soketi", "publicly known"},
 		{[]string{"SOKETI_PORT=tcp://10.0.0.1:6001", "SOKETI_SERVICE_HOST=10.0.0.1", "SOKETI_PORT_6001_TCP_PORT=6001"}, "", "main", ""},
 		{[]string{"CENTRIFUGO_HTTP_API_KEY=" + strongSecret}, "0.0.0.0:8000", "main centrifugo", ""},
-		{[]string{"CENTRIFUGO_HTTP_API_KEY=key"}, "0.0.0.0:8000", "main centrifugo", "http_api.key"},
+		{[]string{"CENTRIFUGO_HTTP_API_KEY=short"}, "0.0.0.0:8000", "main centrifugo", "http_api.key"},
 		{[]string{"CENTRIFUGO_HTTP_API_KEY=key", "INNKEEPER_NODE_AUTO_CONFIGURE=false"}, "", "main", "INNKEEPER_CENTRIFUGO_CONFIG=env"},
 		{[]string{"CENTRIFUGO_API_KEY=key", "CENTRIFUGO_PORT=http://centrifugo:8000"}, "", "main", "must be a whole number"},
 		{[]string{"CENTRIFUGO_HTTP_API_INSECURE=true"}, "", "main", "http_api.insecure would let anyone"},

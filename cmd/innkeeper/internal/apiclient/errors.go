@@ -53,7 +53,7 @@ func explainAdminToken(refused *http.Response, advice string) string {
 	if text := explainLocalToken(refused); text != "" {
 		return text
 	}
-	if strings.Contains(advice, control.TokenFileName) {
+	if strings.Contains(advice, "file "+control.TokenFileName) {
 		problem := "no token"
 		if sentToken {
 			problem = "the token is wrong"

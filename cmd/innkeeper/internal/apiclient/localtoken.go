@@ -79,7 +79,7 @@ func readLocalToken(res *http.Response) (string, error) {
 	if !info.Mode().IsRegular() {
 		return "", fs.ErrNotExist
 	}
-	f, err := os.Open(path)
+	f, err := os.Open(path) // unlike that of ReadSecret, its error has the cause
 	if err != nil {
 		return "", err
 	}

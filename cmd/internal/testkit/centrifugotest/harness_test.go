@@ -99,7 +99,7 @@ func launch(t *testing.T, started, n int, centrifugoJSON string) []*member {
 		m := &member{grpc: address(ports[3*i+1]), api: address(ports[3*i+2]), flags: map[string]string{
 			"node.data_dir": filepath.Join(dir, strconv.Itoa(i)), "node.listen": address(0), "node.admin_listen": address(0),
 			"node.cluster_listen": address(0), "node.gossip_listen": gossip[i], "node.join": strings.Join(gossip, ","),
-			"node.bootstrap_expect": strconv.Itoa(n), "cluster.partitions": "8",
+			"node.bootstrap_expect": strconv.Itoa(n), "cluster.partitions": "8", "admin.anonymous": "admin",
 		}}
 		if strings.Contains(centrifugoJSON, `"grpc_api"`) {
 			m.flags["node.centrifugo.grpc_listen"] = m.grpc
