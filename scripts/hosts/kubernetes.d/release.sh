@@ -113,8 +113,10 @@ healthy() {
 
 # one_cluster checks that all pods have the same cluster ID, and prints it.
 one_cluster() {
-	local address ids
-	ids=$(for address in $(pod_addresses); do curl -fsS -m 10 "http://$address:8180/cluster" | jq -r .cluster_id; done | sort -u)
+	local address ids mounted token
+	mounted=$(kubectl get statefulset innkeeper -o 'jsonpath={.spec.template.spec.volumes[?(@.name=="secrets")].secret.secretName}')
+	token=$(kubectl get secret "$mounted" -o 'jsonpath={.data.admin-token}' | base64 -d)
+	ids=$(for address in $(pod_addresses); do curl -fsS -m 10 -H "Authorization: Bearer $token" "http://$address:8180/cluster" | jq -r .cluster_id; done | sort -u)
 	[[ $ids =~ ^[[:graph:]]+$ ]] || fail "the pods have the cluster IDs '$ids'"
 	echo "$ids"
 }
