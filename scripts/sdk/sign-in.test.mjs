@@ -2,12 +2,14 @@
 // provider, which is another site for the browser.
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { createSign, generateKeyPairSync } from 'node:crypto';
 import { createServer, request } from 'node:http';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { launchChromium } from './chromium.mjs';
 import { pageFaults } from './dashboard-checks.mjs';
-import { key, serve } from './server.mjs';
+import { binary, key, serve } from './server.mjs';
 
 const token = 'a-token-to-look-with';
 const pictures = process.env.SCREENSHOTS; // a directory, to look at the pages by eye
@@ -117,6 +119,18 @@ test('a person signs in at an identity provider, below the path of a proxy', asy
   await page.getByRole('button', { name: 'Sign out' }).click();
   await page.getByLabel('Token').waitFor();
   await picture('sign-on');
+});
+
+test('the link of innkeeper dashboard signs in to a node with a generated token', async (t) => {
+  const closed = await serve({ admin: { anonymous: 'metrics' }, apps: [{ id: 'demo', keys: [{ key }] }] });
+  t.after(() => closed.stop());
+  const { stdout: link } = await promisify(execFile)(binary, ['dashboard', '--admin', closed.admin(0)]);
+  const tab = await browser.newPage();
+  t.after(() => tab.close());
+  await tab.goto(link.trim());
+  await tab.locator('#connection[data-state=live]').waitFor();
+  await tab.getByText('admin.token', { exact: true }).waitFor();
+  assert.doesNotMatch(tab.url(), /ticket/);
 });
 
 test('the page and its policy agree', () => assert.deepEqual(trouble, []));
