@@ -125,7 +125,7 @@ test('the link of innkeeper dashboard signs in to a node with a generated token'
   const closed = await serve({ admin: { anonymous: 'metrics' }, apps: [{ id: 'demo', keys: [{ key }] }] });
   t.after(() => closed.stop());
   const { stdout: link } = await promisify(execFile)(binary, ['dashboard', '--admin', closed.admin(0)]);
-  const tab = await browser.newPage();
+  const tab = await browser.context.newPage();
   t.after(() => tab.close());
   await tab.goto(link.trim());
   await tab.locator('#connection[data-state=live]').waitFor();
