@@ -12,20 +12,21 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"innkeeper/cluster/secure"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/control"
 )
 
 // secretReference matches the references of shipped configurations to the files that their installation creates.
-var secretReference = regexp.MustCompile(`\$\{(?:file|generated):[^}]*/`)
+var secretReference = regexp.MustCompile(`\$\{(?:file|generated):[^}]*\}`)
 
-// loadShipped loads a configuration with generated secrets, and moves its addresses and data to those of a test.
+// loadShipped loads a configuration with a random secret, and moves its addresses and data to those of a test.
 func loadShipped(t *testing.T, text string) config.Config {
 	t.Helper()
 	dir, path := t.TempDir(), ""
 	if text != "" {
 		path = filepath.Join(dir, "innkeeper.yaml")
-		if err := os.WriteFile(path, []byte(secretReference.ReplaceAllLiteralString(text, "${generated:"+dir+"/")), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(secretReference.ReplaceAllLiteralString(text, secure.NewSecret())), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
