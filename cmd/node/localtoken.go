@@ -18,7 +18,7 @@ func (n *Node) loadLocalToken() control.LocalToken {
 		token, err = config.KeepToken(file)
 	}
 	if err != nil {
-		n.log.Error("cannot save a generated admin token, so nobody can use the admin API; correct the cause and restart the node, or set admin.tokens", "err", err)
+		n.log.Error("cannot save a generated admin token, so the admin API refuses all requests; correct the cause and restart the node, or set admin.tokens", "err", err)
 		return control.LocalToken{Token: rand.Text()}
 	}
 	n.log.Info("using a generated admin token; to sign in to the dashboard, run: innkeeper dashboard", "file", file)

@@ -57,7 +57,7 @@ type Identity struct {
 // HasTokens reports whether clients can show a token at all.
 func (a *Access) HasTokens() bool { return len(a.Tokens)+len(a.Named) > 0 || a.Local.Token != "" }
 
-// NeedsLocalToken reports whether nobody could use the admin API without a generated token.
+// NeedsLocalToken reports whether no client could use the admin API without a generated token.
 func (a *Access) NeedsLocalToken() bool {
 	return !a.HasTokens() && !a.Trusted && a.Anonymous != AnonymousAdmin
 }

@@ -409,7 +409,7 @@ func (v *visit) operatorAPI() {
 	for _, route := range []string{
 		"admin POST /cluster/repartition?partitions=0", "admin POST /cluster/leader/transfer", "admin POST /cluster/members/{node}/drain",
 		"admin POST /cluster/members/{node}/remove", "admin POST /messages/accept-loss", "admin POST /session", "admin DELETE /session",
-		"admin GET /sign-on", "admin GET /signed-on", "admin GET /client/{path}", "admin GET /debug/pprof/{profile}",
+		"admin POST /sign-in-tickets", "admin GET /sign-on", "admin GET /signed-on", "admin GET /client/{path}", "admin GET /debug/pprof/{profile}",
 	} {
 		name, _, _ := strings.Cut(route, "?")
 		parts := strings.Fields(v.expand(route))

@@ -36,6 +36,7 @@ var uncheckedRoutes = map[string]string{
 	"admin GET /healthz": "public", "admin GET /readyz": "public", "admin GET /dashboard/": "public",
 	"admin GET /session": "signing in", "admin POST /session": "signing in", "admin DELETE /session": "signing in",
 	"admin GET /sign-on": "signing in", "admin GET /signed-on": "signing in",
+	"admin POST /sign-in-tickets": "the ticket ends with its token",
 }
 
 // walkedRoute is one request for an entry of a route table.
