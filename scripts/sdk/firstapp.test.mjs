@@ -181,7 +181,7 @@ test('the token recipe accepts a numeric user ID, and so does the node', async (
 test('the file of a node is not stale after it was applied', async (t) => {
   const { dir, env, server } = await production(t), original = await readFile(join(dir, 'innkeeper.yaml'), 'utf8');
   /** @param {string} name @param {string} id */
-  const saveWithKey = (name, id) => writeFile(join(dir, name), original.replace('  keys:\n', `$&  - {key: "main.${id}:secret", capability: {"*": ["*"]}}\n`));
+  const saveWithKey = (name, id) => writeFile(join(dir, name), original.replace('  keys:\n', `$&  - {key: "main.${id}:applied", capability: {"*": ["*"]}}\n`));
   const sh = async (lines) => (await run('sh', ['-ec', lines.replace(/^innkeeper/gm, binary)], { cwd: dir, env })).stdout;
   const apply = await block('operate/operations.md', 'config apply --dry-run');
 
