@@ -12,8 +12,8 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/internal/queryparams"
 	"innkeeper/transport/internal/cors"
+	"innkeeper/transport/internal/queryparams"
 	"innkeeper/transport/web/standing"
 )
 
