@@ -17,6 +17,7 @@ type conn struct {
 	ends [2]*end
 	way  [2]direction // way[i] carries from ends[i] to the other
 
+	service    service // what ends[0] has dialed
 	unbuffered bool
 }
 
@@ -44,7 +45,7 @@ type end struct {
 
 // newConn is called with the network's lock held.
 func newConn(from, to *Host, local, remote netip.AddrPort) *conn {
-	c := &conn{n: from.n, unbuffered: from.n.unbuffered}
+	c := &conn{n: from.n, service: service{from.ip, remote}, unbuffered: from.n.unbuffered}
 	a, b := net.TCPAddrFromAddrPort(local), net.TCPAddrFromAddrPort(remote)
 	c.ends[0] = &end{c: c, side: 0, host: from, local: a, remote: b}
 	c.ends[1] = &end{c: c, side: 1, host: to, local: b, remote: a}

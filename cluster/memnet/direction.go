@@ -57,7 +57,7 @@ func (d *direction) send(s segment) {
 func (d *direction) look() path {
 	n := d.from.c.n
 	if now := n.faults.Load(); now != d.seen {
-		d.path, d.seen = n.path(d.from.host.ip, d.to.host.ip), now
+		d.path, d.seen = n.pathOf(d), now
 	}
 	return d.path
 }

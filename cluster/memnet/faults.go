@@ -77,6 +77,7 @@ func (n *Network) HealAll() {
 		for _, l := range n.links {
 			l.cut, l.reject = false, false
 		}
+		clear(n.rules)
 		for _, h := range n.hosts {
 			h.state = fate{}
 		}

@@ -81,7 +81,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, opError("dial", "tcp", nil, nil, err)
 	}
 	remote := net.TCPAddrFromAddrPort(to)
-	if err := h.shake(ctx, to.Addr()); err != nil {
+	if err := h.shake(ctx, to); err != nil {
 		return nil, opError("dial", "tcp", nil, remote, err)
 	}
 	c, l, err := h.connect(to)
@@ -97,7 +97,8 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // shake waits until the first packet could go there and its answer come back.
-func (h *Host) shake(ctx context.Context, to netip.Addr) error {
+func (h *Host) shake(ctx context.Context, server netip.AddrPort) error {
+	to, dialed := server.Addr(), service{h.ip, server}
 	timeout := time.NewTimer(dialTimeout)
 	defer timeout.Stop()
 	waited := false
@@ -107,7 +108,8 @@ func (h *Host) shake(ctx context.Context, to netip.Addr) error {
 		}
 		h.n.mu.Lock()
 		down := h.dead
-		there, back := h.n.pathLocked(h.ip, to), h.n.pathLocked(to, h.ip)
+		there, back := h.n.pathsLocked(dialed)
+		there.cut = there.cut || h.n.rules[dialed] == DropNew
 		known := h.n.hosts[to] != nil
 		changed := h.n.changed
 		trip := h.n.latencyLocked(h.n.linkLocked(h.ip, to)) + h.n.latencyLocked(h.n.linkLocked(to, h.ip))

@@ -21,6 +21,7 @@ type Network struct {
 	mu         sync.Mutex
 	hosts      map[netip.Addr]*Host
 	links      map[route]*link
+	rules      map[service]Rule
 	delay      time.Duration // of links without a delay of their own
 	jitter     time.Duration
 	breakAfter time.Duration
@@ -62,6 +63,7 @@ func New(seed uint64) *Network {
 		seed:       seed,
 		hosts:      make(map[netip.Addr]*Host),
 		links:      make(map[route]*link),
+		rules:      make(map[service]Rule),
 		breakAfter: BreakAfter,
 		changed:    make(chan struct{}),
 	}
@@ -144,13 +146,7 @@ type path struct {
 
 func (p path) blocked() bool { return p.paused || p.cut }
 
-// path returns the state between two hosts.
-func (n *Network) path(from, to netip.Addr) path {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.pathLocked(from, to)
-}
-
+// pathLocked returns the state between two hosts.
 func (n *Network) pathLocked(from, to netip.Addr) path {
 	p := path{breaks: n.breakAfter}
 	a, b := n.hosts[from], n.hosts[to]

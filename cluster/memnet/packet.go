@@ -119,7 +119,7 @@ func (n *Network) put(p packet, from netip.Addr, to netip.AddrPort) {
 	n.mu.Lock()
 	way := n.pathLocked(from, to.Addr())
 	var s *packetConn
-	if h := n.hosts[to.Addr()]; h != nil && !way.blocked() && !way.reject {
+	if h := n.hosts[to.Addr()]; h != nil && !way.blocked() && !way.reject && !n.dropsDatagramLocked(netip.AddrPortFrom(from, uint16(p.from.Port)), to) {
 		s = h.sockets[to.Port()]
 	}
 	n.mu.Unlock()

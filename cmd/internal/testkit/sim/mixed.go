@@ -64,6 +64,8 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		drawOverload(rng, &f)
 	case PartialCut:
 		f.Shape, f.Peer = Shapes[rng.IntN(len(Shapes))], rng.IntN(6)
+	case OneWayCut:
+		f.Firewall, f.For = drawFirewall(rng), between(rng, 200*time.Millisecond, 40*time.Second)
 	case LoseZone:
 		f.Loss = Losses[rng.IntN(len(Losses))]
 		fallthrough
@@ -84,6 +86,8 @@ func (f Fault) describeNodeFault() string {
 		return fmt.Sprintf("%s (%s)", f.Name, f.Shape)
 	case PublishBurst, ReadStorm, SlowSubscriber:
 		return fmt.Sprintf("%s at %d bytes/s (kill: %v)", f.Name, f.Bandwidth, f.Stopped)
+	case OneWayCut:
+		return fmt.Sprintf("%s (%s)", f.Name, f.Firewall)
 	case LoseZone:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Loss)
 	case BitFlip, Truncation:

@@ -39,7 +39,7 @@ const LoseZone NodeFault = "lose-zone"
 const PartialCut NodeFault = "partial-cut"
 
 // TopologyFaults involve several nodes, or take long. Schedules include them only when they are named.
-var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss, PublishBurst, ReadStorm, SlowSubscriber, InterruptedTransfer}
+var TopologyFaults = []NodeFault{LoseZone, PartialCut, OneWayCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss, PublishBurst, ReadStorm, SlowSubscriber, InterruptedTransfer}
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
@@ -80,6 +80,8 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.restoreDisk(n, s.Nodes(), f.For)
 	case PartialCut:
 		s.cutPartially(n, f)
+	case OneWayCut:
+		s.cutOneWay(n, f)
 	case PublishBurst, ReadStorm, SlowSubscriber:
 		s.injectOverload(n, f)
 	case LoseZone:

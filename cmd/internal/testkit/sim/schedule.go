@@ -78,6 +78,7 @@ type Fault struct {
 	Stopped   bool
 	Loss      Loss
 	Shape     Shape
+	Firewall  Firewall
 	Bandwidth int // bytes per second
 }
 

@@ -1,0 +1,61 @@
+//go:build integration
+
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"time"
+
+	"innkeeper/cluster/memnet"
+)
+
+var oneWaySeeds = flag.Int("one-way-seeds", 2, "how many seeds TestGeneratedOneWayCuts runs")
+
+func oneWayOptions() Options { return Options{Persist: true, Hasty: true, NoHooks: true, Channels: 12} }
+
+func TestOneWayCuts(t *testing.T) {
+	t.Parallel()
+	for i, tc := range []struct {
+		name  string
+		fault Fault
+	}{
+		{"leader-drops", Fault{Leader: true, Firewall: Firewall{Rule: memnet.DropSent}}},
+		{"leader-rejects", Fault{Leader: true, Firewall: Firewall{Rule: memnet.RejectSent}}},
+		{"leader-cannot-reply", Fault{Leader: true, Firewall: Firewall{Rule: memnet.DropReplies}}},
+		{"follower-rejects", Fault{Follower: true, Firewall: Firewall{Rule: memnet.RejectSent}}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if brief() && i > 1 {
+				t.Skip("not part of the short run")
+			}
+			f := tc.fault
+			f.Name, f.For, f.Firewall.Ports = OneWayCut, majorityLimit+time.Second, bothPorts
+			scenario(t, uint64(max(*oneSeed, 0))+uint64(i), oneWayOptions(), func(s *Sim) (*History, []Violation) { return s.TalkThrough(f) })
+		})
+	}
+}
+
+// Each seed draws a cluster and two cuts. The flag -seed selects the first seed.
+func TestGeneratedOneWayCuts(t *testing.T) {
+	if brief() {
+		t.Skip("not part of the short run")
+	}
+	t.Parallel()
+	for i := range *oneWaySeeds {
+		seed := uint64(max(*oneSeed, 0)) + uint64(i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng, o := random(seed, 1), oneWayOptions()
+			o.Nodes, o.Gateways = []int{3, 3, 3, 4, 5}[rng.IntN(5)], rng.IntN(4)/3
+			var faults []Fault
+			for range 2 {
+				f := drawNodeFault(rng, OneWayCut)
+				f.Node, f.Leader, f.Delay = rng.IntN(o.Nodes), rng.IntN(2) == 0, time.Duration(rng.Int64N(int64(time.Second)))
+				faults = append(faults, f)
+			}
+			t.Logf("%d nodes and %d gateway nodes\n%v", o.Nodes, o.Gateways, Schedule(faults))
+			scenario(t, seed, o, func(s *Sim) (*History, []Violation) { return s.TalkThrough(faults...) })
+		})
+	}
+}
