@@ -59,6 +59,8 @@ type Config struct {
 	// Congested reports whether frames for a node are queueing up. The transfer of histories to that node then slows down, and
 	// publishes wait for its new replicas. Optional.
 	Congested func(node string) bool
+	// Unlinked reports whether there is no session with a node. A live node without one is not given up as the last replica. Optional.
+	Unlinked func(node string) bool
 	// Multicaster sends deliveries in place of Gateways. Optional.
 	Multicaster Multicaster
 	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.

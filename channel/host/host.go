@@ -85,7 +85,7 @@ func New(cfg Config) *Host {
 	}
 	h.replication.MinReplicas = cfg.MinReplicas
 	h.accounting.host = h
-	h.replication.Congested = cfg.Congested
+	h.replication.Congested, h.replication.Unlinked = cfg.Congested, cfg.Unlinked
 	if cfg.Budget != nil {
 		h.replication.Postponed = cfg.Budget.Postponed
 	}

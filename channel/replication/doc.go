@@ -5,7 +5,8 @@
 // As in Kafka, the in-sync replica set is committed state: a row of the partition log ([Record]). An owner acknowledges a publish only
 // when every replica has it that is in the set or has been proposed for it. It waits for a new replica before it proposes the larger
 // set, and keeps waiting for a lost one until the smaller set is committed. Every member of the committed set therefore has every
-// acknowledged publish.
+// acknowledged publish. An owner does not remove its last replica while that node is a live member without a link, because the owner
+// may be the one that is cut off.
 //
 // The epoch of the ownership term is the fencing token. A change counts only if the partition table still names that epoch when the
 // change is applied. A new owner commits its own set before it serves, so a term that never served leaves no trace.

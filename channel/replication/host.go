@@ -39,6 +39,7 @@ type Node struct {
 	Size      func(*frame.Delivery) int // estimated size of a publish, in bytes
 	Postponed func(node string) bool    // reports that a node has no memory for backlogs now; optional
 	Congested func(node string) bool    // reports that frames for a node are queueing up; optional
+	Unlinked  func(node string) bool    // reports that there is no session with a node; optional
 	Logger    *slog.Logger
 
 	// MinReplicas is how many in-sync replicas a publish needs in order to be acknowledged. It must not exceed Replicas.

@@ -151,6 +151,19 @@ func (o *Owner) Lacks() int {
 	return max(0, o.need-o.InSync())
 }
 
+// LastLost returns the lost copies of the committed set if no other copy is in sync. Without them, the owner would have the only copy.
+func (o *Owner) LastLost() (peers []Peer) {
+	if len(o.best()) > 0 {
+		return nil
+	}
+	for _, c := range o.copies {
+		if c.Lost && slices.Contains(o.committed, c.Stream) {
+			peers = append(peers, c.Peer)
+		}
+	}
+	return peers
+}
+
 // Plan is what an owner has to do now. It is empty when all is as it should be.
 type Plan struct {
 	Begin   []Peer    // send a copy to these; then Began, or Lost

@@ -148,6 +148,9 @@ func (p *Partition) Tick() time.Duration {
 		p.receiver.reportOffsets()
 	}
 	next := Earliest(p.handoff.tick(now), p.receiver.expire(now))
+	if p.sender != nil {
+		next = Earliest(next, p.sender.recheckHold())
+	}
 	if p.takeover != nil {
 		next = Earliest(next, p.takeover.next())
 	}

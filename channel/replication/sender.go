@@ -3,6 +3,7 @@ package replication
 import (
 	"math"
 	"slices"
+	"time"
 
 	"innkeeper/channel/frame"
 )
@@ -39,6 +40,7 @@ type Sender struct {
 	routes     []Route
 	catchingUp bool
 	stalled    bool // a publish is waiting for a replica whose session is over
+	holding    bool // that replica stays in the set nevertheless; see mayBeCutOff
 
 	started bool // the takeover is ready to commit the term's first set
 	serving bool
@@ -92,6 +94,29 @@ func (s *Sender) Stalled() {
 
 func (s *Sender) blocked() bool { return slices.ContainsFunc(s.routes, Route.blocks) }
 
+// mayBeCutOff reports whether the last replica is on a live member to which this node has no link. This node may then be the one that is
+// cut off and about to be declared dead, so it must not become the only in-sync replica. Publishes wait until another replica is in sync,
+// the link is back, or one of the two nodes is declared dead.
+func (s *Sender) mayBeCutOff() bool {
+	return s.env.Unlinked != nil && slices.ContainsFunc(s.isr.LastLost(), func(p Peer) bool {
+		return s.env.host.IsLive(p.GatewayID) && s.env.Unlinked(p.Node)
+	})
+}
+
+// holdPoll is how often an owner checks whether mayBeCutOff has changed.
+const holdPoll = 50 * time.Millisecond
+
+// recheckHold returns when it must be called again, or 0.
+func (s *Sender) recheckHold() time.Duration {
+	if s.holding {
+		s.apply()
+	}
+	if !s.holding {
+		return 0
+	}
+	return s.env.Now() + holdPoll
+}
+
 // stream returns the open stream with an id, or nil.
 func (s *Sender) stream(id uint64) *Stream {
 	for _, r := range s.routes {
@@ -107,7 +132,12 @@ func (s *Sender) apply() {
 	if !s.started || s.closed {
 		return
 	}
-	plan := s.isr.Next(s.serving, s.stalled)
+	wasHolding := s.holding
+	s.holding = s.stalled && s.mayBeCutOff()
+	if s.holding && !wasHolding {
+		s.env.host.Wake() // schedules recheckHold
+	}
+	plan := s.isr.Next(s.serving, s.stalled && !s.holding)
 	for _, c := range plan.End {
 		if st := s.stream(c.Stream); st != nil {
 			st.permit.release()

@@ -6,3 +6,10 @@
   new: 'if serves && w.Session == 0 && !slices.ContainsFunc'
   run: TestContinuity
   want: run
+- name: an owner that is cut off continues without a replica
+  # The cluster then has to wait for that node, which has the only copy.
+  file: sender.go
+  old: 's.holding = s.stalled && s.mayBeCutOff()'
+  new: 's.holding = false'
+  run: TestOneWayCuts/leader-rejects
+  want: availability

@@ -105,6 +105,8 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 	return host.New(host.Config{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
+		Unlinked: func(node string) bool { return view.Cluster.Session(node) == 0 },
+
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, RestartGraceUntil: view.RestartGraceEnd, RestartGrace: c.StateEvents.RestartGrace,
 		Archive: cfg.Storage.Archive(), Backlog: cfg.Storage.Messages, Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
