@@ -50,6 +50,8 @@ type coordinator struct {
 	raft     *raftConfigurator
 	pruner   *pruner
 
+	selfCheck *selfCheck
+
 	busy     struct{ barrier, verify, commit bool }
 	retryAt  time.Time // of the barrier
 	cordoned []string  // as of the latest plan
@@ -76,6 +78,8 @@ func newCoordinator(e *env, self *localMember, dir directory) *coordinator {
 		mover:  &mover{leaderLoop: loop},
 		raft:   &raftConfigurator{leaderLoop: loop, liveness: liveness, history: history},
 		pruner: &pruner{leaderLoop: loop, history: history},
+
+		selfCheck: &selfCheck{leaderLoop: loop, liveness: liveness},
 	}
 	c.endTerm()
 	return c
@@ -116,6 +120,7 @@ func (c *coordinator) step() {
 	now, log := c.cfg.Boottime(), c.cfg.Log
 	c.liveness.advance(log.View(), now)
 	c.history.observe(log.View(), now)
+	c.selfCheck.resetIfHeard(log.View())
 	leads := log.IsLeader()
 	term := log.Term() // read second, so at worst it is another leader's term, which the barrier detects
 	if !leads || term != c.term {

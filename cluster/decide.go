@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 )
 
 // causeLeft is the cause of death of a member that stopped in an orderly way.
 const causeLeft = "it left"
+
+// causeExpired is the cause of death of a member that has been silent.
+const causeExpired = "its lease expired"
 
 // decide plans the next change of membership or placement, and commits it. One change is in progress at a time.
 func (c *coordinator) decide(now time.Duration) {
@@ -22,6 +26,10 @@ func (c *coordinator) decide(now time.Duration) {
 		c.mover.replan()
 	}
 	causes := c.liveness.deaths(view, now)
+	if c.selfCheck.check(view, now) { // the silence is no evidence against the members
+		maps.DeleteFunc(causes, func(_ Peer, cause string) bool { return cause == causeExpired })
+	}
+	c.liveness.spareLastCopies(view, causes, now)
 	for p, requests := range c.leaving {
 		if view.holds(p) {
 			causes[p] = cmp.Or(requests[0].reason, causeLeft)

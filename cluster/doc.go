@@ -17,6 +17,7 @@
 //
 //	coordinator       terms, lease grants and commits (coordinator.go, grants.go, decide.go)
 //	livenessTracker   which members are dead, and which boots may join (liveness.go)
+//	selfCheck         whether the leader itself is unreachable (selfcheck.go)
 //	mover             planned moves of partitions (mover.go)
 //	raftConfigurator  Raft servers, votes and the leader's region (servers.go, regions.go)
 //	pruner            removal of former members (forget.go)
@@ -36,6 +37,9 @@
 //     A firewall that rejects packets looks the same. A member that is refused by as many nodes therefore gives up its lease within
 //     250 ms of noticing, unless the leader renews it. Config.TrustRefused turns this evidence off.
 //   - Its lease has expired, with a margin, counted from its latest request and from the start of the leader's term.
+//
+// An expired lease is not enough in two cases. A leader that hears nothing from a quorum of the voters gives up leadership instead. And a
+// member that is still running is spared for two minutes if it may have the only copy of a partition's messages (lastcopy.go).
 //
 // A death and the new owners of that member's partitions are one commit. LeaseHeld is true only while no leader can have declared this
 // boot dead.

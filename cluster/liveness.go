@@ -25,6 +25,7 @@ type livenessTracker struct {
 	rosters  rosters       // kept across terms
 	reports  map[string]report
 	joiners  map[string]*joiner
+	spared   []Peer // see spareLastCopies
 
 	mu        sync.Mutex             // held to write renewedAt, and to read it outside the loop
 	renewedAt map[Peer]time.Duration // the latest renewal of each boot
@@ -104,6 +105,11 @@ func (t *livenessTracker) ages() map[Peer]time.Duration {
 	return ages
 }
 
+// silence is for how long a boot has not renewed its lease, as far as this leader can tell.
+func (t *livenessTracker) silence(p Peer, now time.Duration) time.Duration {
+	return now - max(t.renewedAt[p], t.since)
+}
+
 // deaths returns the other live members that are certainly gone, with the reason.
 func (t *livenessTracker) deaths(view *View, now time.Duration) map[Peer]string {
 	t.reports[t.me.Node] = report{boot: t.me.Boot, gone: t.gonePeers(), at: now}
@@ -115,8 +121,8 @@ func (t *livenessTracker) deaths(view *View, now time.Duration) map[Peer]string 
 			causes[p] = "the node has restarted"
 		case t.cfg.TrustRefused && refused(refusers(core, t.reports, p, now), t.me.Node, p, t.rosters.known(p, t.reports[p.Node], now, expiry)):
 			causes[p] = "its connections closed and its address refuses new ones"
-		case now >= max(t.renewedAt[p], t.since)+expiry:
-			causes[p] = "its lease expired"
+		case t.silence(p, now) >= expiry:
+			causes[p] = causeExpired
 		}
 	}
 	return causes

@@ -344,7 +344,7 @@ func (p *peerLink) took(in *inbound) {
 		if old == nil {
 			p.order++
 			in.order = p.order
-			p.in = in
+			p.in, p.greeted = in, lastHello{in.from.Boot, p.links.now()}
 			if !slices.Contains(p.addrs, in.addr) {
 				p.rethink()
 			}

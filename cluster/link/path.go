@@ -55,7 +55,7 @@ func dialTimeoutVia(via []string) time.Duration {
 
 // responsive reports whether the link is up and its pongs arrive in time. The caller holds mu.
 func (p *peerLink) responsive() bool {
-	return p.session != 0 && p.links.now()-time.Duration(p.out.heard.Load()) <= time.Duration(pongOverdue*float64(p.links.pingEvery))
+	return p.session != 0 && p.links.isRecent(p.out.heard.Load())
 }
 
 // via returns the relays through which this node reaches the peer.

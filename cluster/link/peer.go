@@ -67,6 +67,7 @@ type peerLink struct {
 	over    context.CancelFunc // ends lasts
 	order   uint64             // counts connections of both directions
 	health  health
+	greeted lastHello
 	path    path
 	refusal string // last one logged
 	failure error  // of the latest attempt to dial; nil: it succeeded
@@ -381,7 +382,7 @@ func (p *peerLink) dialAddrs(ctx context.Context, addrs []string) (out *outbound
 	p.mu.Lock()
 	p.order++
 	out.order = p.order
-	p.out = out
+	p.out, p.greeted = out, lastHello{out.boot, p.links.now()}
 	p.refusal, p.failure = "", nil
 	p.health.linked(h.from.Boot)
 	p.settle(true)

@@ -1,8 +1,8 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: silence is death at once
   file: liveness.go
-  old: 'case now >= max(t.renewedAt[p], t.since)+expiry:'
-  new: 'case now >= max(t.renewedAt[p], t.since)+t.cfg.LeaseTTL/2:'
+  old: 'case t.silence(p, now) >= expiry:'
+  new: 'case t.silence(p, now) >= t.cfg.LeaseTTL/2:'
   run: TestAttachBehindCut
   want: G9
 - name: what gossip does not see is dead
@@ -23,3 +23,19 @@
   new: '_ = fetch; return nil'
   run: TestGatewayMirrorWithStaleUpstream
   want: mirror
+- name: an unreachable leader does not suspect itself
+  file: selfcheck.go
+  old: 'if len(nodes) < majority(voters) {'
+  new: 'if len(nodes) < voters {'
+  also:
+    - file: lastcopy.go
+      old: 'if t.cfg.InSync == nil || t.cfg.Replicas == 0 {'
+      new: 'if t.cfg.InSync == nil || t.cfg.Replicas >= 0 {'
+  run: TestOneWayCuts/leader-drops
+  want: G7
+- name: a running member with the last copy is declared dead
+  file: lastcopy.go
+  old: 'if running && t.silence(p, now) < lastCopyFor &&'
+  new: 'if running && t.silence(p, now) < 0 &&'
+  run: TestLastCopiesAreSpared
+  want: G7
