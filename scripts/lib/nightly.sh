@@ -7,6 +7,11 @@ step_new_seeds_faults() { new_seeds --seeds 250 --nodes 3 --minutes 1.75 --node-
 step_new_seeds_regions() { new_seeds --seeds 50 --nodes 6 --regions 3 --gateways 3 --minutes 1.75 --node-faults lose-zone,partial-cut; }
 step_new_seeds_stalls() { new_seeds --seeds 50 --nodes 3 --minutes 1.75 --node-faults stall,resync-hang,resync-crash,resync-power-loss; }
 step_new_seeds_transfers() { new_seeds --seeds 300 --nodes 3 --minutes 1.75 --node-faults interrupted-transfer; }
+step_new_seeds_one_way() {
+	new_seeds --seeds 30 --nodes 3 --minutes 1.75 --node-faults one-way-cut
+	gotest $kit/sim -run TestGeneratedOneWayCuts -first "$seed" -one-way-seeds 100
+}
+step_firewall() { require_root && scripts/chaos firewall; }
 step_campaign() { scripts/chaos campaign -node-faults -overload -minutes 20 -seed "$seed"; }
 step_upgrades() {
 	scripts/chaos upgrade -quick -stall 3.2s
@@ -180,12 +185,12 @@ real_parts=(upgrades deployment hosts kubernetes packaging nightly-backends)
 nightly_plan() {
 	case $1 in
 	nightly-seeds) echo new-seeds new-seeds-{transfers,grace} population ;;
-	nightly-faults) echo new-seeds-{faults,regions,stalls} returns-seeds ;;
+	nightly-faults) echo new-seeds-{faults,regions,stalls,one-way} returns-seeds ;;
 	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends which-file ;;
 	hosts) echo systemd podman ;;
 	packaging) echo helm packages installations ;;
 	nightly-backends) echo real-receivers runtimes broker-alarm doctor libraries centrifugo vulnerabilities-latest ;;
-	nightly-chaos) echo campaign status workers ;;
+	nightly-chaos) echo campaign firewall status workers ;;
 	nightly-load) echo overload memory small-node large-restore ;;
 	nightly-deliveries) echo receivers outbox rewinds dns ;;
 	nightly-clients) echo departures rolling returns ;;

@@ -3,6 +3,7 @@
 //
 //	chaos                    five scenarios: kill -9 of the node that holds the clients, in all roles, and of all nodes
 //	chaos isolation          a node that stands still or is cut off, in all roles: who acts when, to the millisecond
+//	chaos firewall           one node is cut by port and by who opened the connection; nothing is lost, and the majority serves
 //	chaos rolling            every node stopped and started again, one after the other, under clients that come back
 //	chaos freeze             all nodes stand still at once, with little CPU, and their clients come back together
 //	chaos gateways           gateway nodes hold many connections; one of them is killed, and then the leader
@@ -148,6 +149,9 @@ func main() {
 	if flag.Arg(0) == "gateways" {
 		os.Exit(gatewaysMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "firewall" {
+		os.Exit(firewallMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "isolation" {
 		os.Exit(isolationMain(*bin, flag.Args()[1:]))
 	}
@@ -188,7 +192,7 @@ func main() {
 		os.Exit(workersMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"memory\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"soak\", \"status\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"firewall\", \"freeze\", \"gateways\", \"isolation\", \"memory\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"soak\", \"status\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

@@ -51,6 +51,8 @@
 //   - restore, restore-all: One node or all nodes lose power, and one returns with an older copy of its disk.
 //   - power-loss: All nodes fail during a publish. Only the simulator loses unsynced data.
 //   - stall: A node repeatedly stops for 1 to 2.5 seconds. It runs only if named.
+//   - one-way-cut: A firewall drops or rejects the connections that a node opens, or those that it accepts, on its cluster port, its
+//     gossip port or both. It runs only if named.
 //   - resync-hang, resync-crash, resync-power-loss: The fault strikes while replicas catch up. These run only if named, and only in the
 //     simulator.
 //
@@ -84,6 +86,10 @@
 // Simulations with reconnect_grace, which the others turn off because it can hide a false vacated:
 //
 //	scripts/test seeds-grace new-seeds-grace
+//
+// One-way cuts, among other faults and then alone with a check of every message in memory:
+//
+//	scripts/test new-seeds-one-way
 //
 // Interrupted leadership transfers:
 //

@@ -44,8 +44,8 @@ func drawFirewall(rng *rand.Rand) Firewall {
 }
 
 // setFirewall applies a rule to the connections that w matches.
-func (s *Sim) setFirewall(n *Node, others []*Node, w Firewall, rule memnet.Rule) {
-	for _, other := range others {
+func (s *Sim) setFirewall(n *Node, w Firewall, rule memnet.Rule) {
+	for _, other := range s.allBut(n) {
 		client, server := other, n
 		if w.Outbound {
 			client, server = n, other
@@ -56,19 +56,23 @@ func (s *Sim) setFirewall(n *Node, others []*Node, w Firewall, rule memnet.Rule)
 	}
 }
 
+func (s *Sim) allBut(n *Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(s.Nodes()), func(o *Node) bool { return o == n })
+}
+
 // cutOneWay requires the other nodes to serve again while the cut lasts, and none of them to be declared dead.
 func (s *Sim) cutOneWay(n *Node, f Fault) {
-	others := slices.DeleteFunc(slices.Clone(s.Nodes()), func(o *Node) bool { return o == n })
+	others := s.allBut(n)
 	boots := map[*Node]string{}
 	for _, other := range others {
 		boots[other] = other.memberStatus(other).Boot
 	}
-	s.setFirewall(n, others, f.Firewall, f.Firewall.Rule)
+	s.setFirewall(n, f.Firewall, f.Firewall.Rule)
 	time.Sleep(min(f.For, majorityLimit))
 	for end := time.Now().Add(f.For - majorityLimit); time.Now().Before(end); time.Sleep(probeEvery) {
 		s.checkAvailable(others, "during a one-way cut")
 	}
-	s.setFirewall(n, others, f.Firewall, memnet.Accept)
+	s.setFirewall(n, f.Firewall, memnet.Accept)
 	s.note("the one-way cut is over")
 	s.awaitHealthy()
 	for _, other := range others {
@@ -82,6 +86,18 @@ func (s *Sim) cutOneWay(n *Node, f Fault) {
 // must be in its channel's history after each fault, and no channel may be vacated, because each has a subscriber on every node.
 // Options.Clients must be negative, and Options.Persist must be set.
 func (s *Sim) TalkThrough(faults ...Fault) (*History, []Violation) {
+	var scripts []func([]string)
+	for _, f := range faults {
+		scripts = append(scripts, func([]string) {
+			time.Sleep(f.Delay)
+			s.injectNodeFault(f)
+		})
+	}
+	return s.talkThrough(scripts...)
+}
+
+// talkThrough is TalkThrough for scripts, which receive the names of the channels.
+func (s *Sim) talkThrough(scripts ...func(channels []string)) (*History, []Violation) {
 	s.rec.record(func(h *History) { h.Gentle = true })
 	if !s.Ready() {
 		s.fail("the new cluster does not get ready")
@@ -101,11 +117,12 @@ func (s *Sim) TalkThrough(faults ...Fault) (*History, []Violation) {
 	}
 	s.begin()
 	s.underWriters(func() {
-		for _, f := range faults {
+		for _, script := range scripts {
 			began := time.Now()
 			s.talkDuring(clients, channels, func() {
-				time.Sleep(2*time.Second + f.Delay)
-				s.injectNodeFault(f)
+				s.awaitHealthy()
+				time.Sleep(4 * time.Second) // so that every channel has messages
+				script(channels)
 			})
 			s.checkHistories(channels, began)
 		}

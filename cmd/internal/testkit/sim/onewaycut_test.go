@@ -5,6 +5,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -37,14 +38,14 @@ func TestOneWayCuts(t *testing.T) {
 	}
 }
 
-// Each seed draws a cluster and two cuts. The flag -seed selects the first seed.
+// Each seed draws a cluster and two cuts. The flag -first selects the first seed.
 func TestGeneratedOneWayCuts(t *testing.T) {
 	if brief() {
 		t.Skip("not part of the short run")
 	}
 	t.Parallel()
 	for i := range *oneWaySeeds {
-		seed := uint64(max(*oneSeed, 0)) + uint64(i)
+		seed := uint64(*first) + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng, o := random(seed, 1), oneWayOptions()
 			o.Nodes, o.Gateways = []int{3, 3, 3, 4, 5}[rng.IntN(5)], rng.IntN(4)/3
@@ -58,4 +59,30 @@ func TestGeneratedOneWayCuts(t *testing.T) {
 			scenario(t, seed, o, func(s *Sim) (*History, []Violation) { return s.TalkThrough(faults...) })
 		})
 	}
+}
+
+// If the owner and the replica of a partition are both cut off but running, the others must wait for them.
+func TestLastCopiesAreSpared(t *testing.T) {
+	t.Parallel()
+	o := oneWayOptions()
+	o.Nodes = 5
+	scenario(t, uint64(max(*oneSeed, 0)), o, func(s *Sim) (*History, []Violation) {
+		return s.talkThrough(func(channels []string) {
+			leader := s.Leader()
+			for _, channel := range channels {
+				pair := append(s.replicasOf(channel, 1), s.ownerOf(channel))
+				if slices.Contains(pair, leader) {
+					continue
+				}
+				for _, n := range pair {
+					s.setFirewall(n, Firewall{Ports: bothPorts}, memnet.DropSent)
+				}
+				time.Sleep(majorityLimit)
+				s.Net.HealAll()
+				s.awaitHealthy()
+				return
+			}
+			s.fail("the leader has a copy of every channel")
+		})
+	})
 }

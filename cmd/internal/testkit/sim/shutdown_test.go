@@ -4,7 +4,9 @@ package sim
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -29,7 +31,7 @@ func TestStreamsSurviveShutdown(t *testing.T) {
 			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1, StoreStreams: true}, func(s *Sim) (*History, []Violation) {
 				s.Ready()
 				time.Sleep(replicateWait)
-				finish := s.publishToStreams(12)
+				finish := s.publishToStreams(12, math.MaxInt)
 				time.Sleep(200 * time.Millisecond)
 				var stopping sync.WaitGroup
 				for _, n := range s.Nodes() {
@@ -49,16 +51,80 @@ func TestStreamsSurviveShutdown(t *testing.T) {
 	}
 }
 
-// publishToStreams publishes to n streams through all nodes. The returned function stops that, and requires each stream to have had one
-// epoch and to hold every acknowledged publish at its offset.
-func (s *Sim) publishToStreams(n int) (finish func()) {
+var shutdownSeeds = flag.Int("shutdown-seeds", 1, "how many seeds TestStreamsSurviveShutdownWithStalls runs")
+
+// The same while nodes stall, before, during and after the restart. Some streams are idle by then, and the cluster may be new.
+func TestStreamsSurviveShutdownWithStalls(t *testing.T) {
+	if brief() {
+		t.Skip("not part of the short run")
+	}
+	t.Parallel()
+	for i := range *shutdownSeeds {
+		seed := uint64(*first) + uint64(i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1, StoreStreams: true}, func(s *Sim) (*History, []Violation) {
+				rng := s.random(1)
+				s.Ready()
+				time.Sleep(between(rng, 0, replicateWait))
+				finish := s.publishToStreams(12, 1+rng.IntN(5))
+				time.Sleep(between(rng, 0, 3*time.Second))
+				endStalls := s.stallAtRandom()
+				time.Sleep(between(rng, 0, time.Second))
+				for _, step := range []func(*Node){(*Node).Stop, s.up} {
+					var all sync.WaitGroup
+					for _, n := range s.Nodes() {
+						delay := between(rng, 0, 500*time.Millisecond) * time.Duration(rng.IntN(2))
+						all.Go(func() {
+							time.Sleep(delay)
+							step(n)
+						})
+					}
+					all.Wait()
+				}
+				time.Sleep(between(rng, 0, 6*time.Second))
+				endStalls()
+				s.Ready()
+				time.Sleep(replicateWait) // so that every stream has a publish
+				finish()
+				return s.rec.History(), s.Failures()
+			})
+		})
+	}
+}
+
+// stallAtRandom pauses the network and slows down the disk of each node again and again, until end is called.
+func (s *Sim) stallAtRandom() (end func()) {
+	stop := make(chan struct{})
+	var stalling sync.WaitGroup
+	for _, n := range s.Nodes() {
+		rng := s.random(uint64(100 + n.Index))
+		longest := []time.Duration{50 * time.Millisecond, 500 * time.Millisecond, 3 * time.Second}[rng.IntN(3)]
+		stalling.Go(func() {
+			defer n.condition.Store(&diskCondition{})
+			for !pause(stop, between(rng, time.Millisecond, 2*longest)) {
+				n.condition.Store(&diskCondition{syncDelay: between(rng, 0, longest/10)})
+				s.Net.Pause(n.IP)
+				time.Sleep(between(rng, 0, longest))
+				s.Net.Resume(n.IP)
+			}
+		})
+	}
+	return func() {
+		close(stop)
+		stalling.Wait()
+	}
+}
+
+// publishToStreams publishes to n streams through all nodes. Every other stream ends after idleAfter publishes. The returned function
+// stops the rest, and requires each stream to have had one epoch and to hold every acknowledged publish at its offset.
+func (s *Sim) publishToStreams(n, idleAfter int) (finish func()) {
 	web, nodes := httpClient(s.Net.Host(dialectsIP), true), s.Addresses()
 	ctx, stop := context.WithCancel(s.ctx)
 	acked := make([][]checker.Publication, n)
 	var publishing sync.WaitGroup
 	for c := range n {
 		publishing.Go(func() {
-			for i := 1; ctx.Err() == nil; i++ {
+			for i := 1; ctx.Err() == nil && (c%2 == 0 || len(acked[c]) < idleAfter); i++ {
 				p, params := checker.Publication{Number: i}, fmt.Sprintf(`{"channel":"stream:%d","data":%d}`, c, i)
 				pause := 200 * time.Millisecond
 				if dialects.CallCentrifugo(ctx, web, nodes[(c+i)%len(nodes)], "publish", params, &p) == nil {
