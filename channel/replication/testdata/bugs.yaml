@@ -7,9 +7,8 @@
   run: TestContinuity
   want: run
 - name: an owner that is cut off continues without a replica
-  # The cluster then has to wait for that node, which has the only copy.
   file: sender.go
   old: 's.holding = s.stalled && s.mayBeCutOff()'
   new: 's.holding = false'
-  run: TestOneWayCuts/leader-rejects
-  want: availability
+  run: TestCutOffOwnerKeepsItsReplica
+  want: G7

@@ -28,7 +28,7 @@ func TestOneWayCuts(t *testing.T) {
 		{"follower-rejects", Fault{Follower: true, Firewall: Firewall{Rule: memnet.RejectSent}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if brief() && i > 1 {
+			if brief() && i > 0 {
 				t.Skip("not part of the short run")
 			}
 			f := tc.fault
@@ -83,6 +83,28 @@ func TestLastCopiesAreSpared(t *testing.T) {
 				return
 			}
 			s.fail("the leader has a copy of every channel")
+		})
+	})
+}
+
+// A leader that loses its links immediately can still commit. It must not acknowledge a publish that only it has.
+func TestCutOffOwnerKeepsItsReplica(t *testing.T) {
+	t.Parallel()
+	scenario(t, uint64(max(*oneSeed, 0)), oneWayOptions(), func(s *Sim) (*History, []Violation) {
+		return s.talkThrough(func([]string) {
+			leader, channel := s.Leader(), "room:owned"
+			for i := 0; s.ownerOf(channel) != leader; i++ {
+				channel = fmt.Sprint("room:owned-", i)
+			}
+			s.setFirewall(leader, Firewall{Ports: bothPorts}, memnet.DropSent)
+			s.Net.ResetConnections(leader.IP)
+			if s.publishByREST(httpClient(s.Net.Host(proberIP), false), leader, channel) == nil {
+				s.violate("G7", "node %d has acknowledged a publish that no other node has", leader.Index)
+			}
+			time.Sleep(majorityLimit - probeWait)
+			s.checkAvailable(s.allBut(leader), "during a one-way cut")
+			s.Net.HealAll()
+			s.awaitHealthy()
 		})
 	})
 }

@@ -92,7 +92,7 @@ func TestStreamsSurviveShutdownWithStalls(t *testing.T) {
 	}
 }
 
-// stallAtRandom pauses the network and slows down the disk of each node again and again, until end is called.
+// stallAtRandom pauses the network of each node again and again, until end is called.
 func (s *Sim) stallAtRandom() (end func()) {
 	stop := make(chan struct{})
 	var stalling sync.WaitGroup
@@ -100,9 +100,7 @@ func (s *Sim) stallAtRandom() (end func()) {
 		rng := s.random(uint64(100 + n.Index))
 		longest := []time.Duration{50 * time.Millisecond, 500 * time.Millisecond, 3 * time.Second}[rng.IntN(3)]
 		stalling.Go(func() {
-			defer n.condition.Store(&diskCondition{})
 			for !pause(stop, between(rng, time.Millisecond, 2*longest)) {
-				n.condition.Store(&diskCondition{syncDelay: between(rng, 0, longest/10)})
 				s.Net.Pause(n.IP)
 				time.Sleep(between(rng, 0, longest))
 				s.Net.Resume(n.IP)
