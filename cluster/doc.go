@@ -38,7 +38,7 @@
 //     250 ms of noticing, unless the leader renews it. Config.TrustRefused turns this evidence off.
 //   - Its lease has expired, with a margin, counted from its latest request and from the start of the leader's term.
 //
-// An expired lease is not enough in two cases. A leader that hears nothing from a quorum of the voters gives up leadership instead. And a
+// An expired lease is not enough in two cases. A leader that receives nothing from a quorum of the voters gives up leadership instead. And a
 // member that is still running is spared for two minutes if it may have the only copy of a partition's messages (lastcopy.go).
 //
 // A death and the new owners of that member's partitions are one commit. LeaseHeld is true only while no leader can have declared this

@@ -22,7 +22,7 @@ type selfCheck struct {
 	until   time.Duration // boottime at which the suspicion ends
 }
 
-// unheardQuorum returns the voters that are live members and match unheard, if they could elect a leader by themselves. Non-voters and
+// unheardQuorum returns the voters that are live members and match unheard, if they could elect a leader without this node. Non-voters and
 // gateway nodes do not count: any number of them can fail while the leader is healthy. With one or two voters, it returns nil.
 func unheardQuorum(view *View, servers []Server, me string, unheard func(Peer) bool) (nodes []string) {
 	voters := 0
@@ -46,11 +46,13 @@ func unheardQuorum(view *View, servers []Server, me string, unheard func(Peer) b
 // renew their leases with the successor. A link that works clears the suspicion, because a node that restarts renews nothing at first.
 func (s *selfCheck) check(view *View, now time.Duration) (suspect bool) {
 	limit := s.cfg.LeaseTTL/2 + s.cfg.LeaseMargin
-	unheard := unheardQuorum(view, s.cfg.Log.Servers(), s.me.Node, func(p Peer) bool {
-		return s.liveness.silence(p, now) >= limit && !s.links.Hears(p.Node)
-	})
+	servers := s.cfg.Log.Servers()
+	silent := func(p Peer) bool { return s.liveness.silence(p, now) >= limit && !s.links.Hears(p.Node) }
+	unheard := unheardQuorum(view, servers, s.me.Node, silent)
 	if unheard == nil {
-		return now < s.until
+		// Members fall silent at different times. The first lease must not expire while the others have already lost their links.
+		failing := func(p Peer) bool { return silent(p) || s.links.Session(p.Node) == 0 }
+		return now < s.until || unheardQuorum(view, servers, s.me.Node, failing) != nil
 	}
 	s.until = now + s.cfg.LeaseTTL // when the links return, the members need time to renew
 	if !s.busy && now >= s.retryAt {
