@@ -25,13 +25,20 @@ func (t *livenessTracker) spareLastCopies(view *View, causes map[Peer]string, no
 		}
 	}
 	for _, p := range spared {
-		delete(causes, p)
-		if !slices.Contains(t.spared, p) {
+		if _, known := t.spared[p]; !known {
 			t.log.Warn("member is not declared dead yet, because it is running and has the only copy of some messages; check the network between the nodes",
 				"member", p.Node, "limit", lastCopyFor)
 		}
+		t.spared[p] = now + t.cfg.LeaseTTL
 	}
-	t.spared = spared
+	// When the links return, the members renew one after the other, and their replicas are in flux. Each gets the time of a lease for that.
+	for p, until := range t.spared {
+		if now >= until {
+			delete(t.spared, p)
+		} else if causes[p] == causeExpired {
+			delete(causes, p)
+		}
+	}
 }
 
 // hasLastCopy reports whether a node is an in-sync replica of a partition whose other replicas are all dead or dying.

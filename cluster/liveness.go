@@ -25,7 +25,7 @@ type livenessTracker struct {
 	rosters  rosters       // kept across terms
 	reports  map[string]report
 	joiners  map[string]*joiner
-	spared   []Peer // see spareLastCopies
+	spared   map[Peer]time.Duration // until when; see spareLastCopies
 
 	mu        sync.Mutex             // held to write renewedAt, and to read it outside the loop
 	renewedAt map[Peer]time.Duration // the latest renewal of each boot
@@ -42,7 +42,7 @@ type joiner struct {
 
 // reset forgets what the members have told this leader.
 func (t *livenessTracker) reset() {
-	t.reports, t.joiners = map[string]report{}, map[string]*joiner{}
+	t.reports, t.joiners, t.spared = map[string]report{}, map[string]*joiner{}, map[Peer]time.Duration{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.renewedAt = map[Peer]time.Duration{}

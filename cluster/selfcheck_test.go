@@ -105,7 +105,7 @@ func TestLastCopyPostponesDeath(t *testing.T) {
 			} else {
 				w.net.Isolate(ipOf(id))
 			}
-			took := w.await(lastCopyFor+10*time.Second, "the others serve", func() bool { return w.serving(w.others(id)...) })
+			took := w.await(lastCopyFor+20*time.Second, "the others serve", func() bool { return w.serving(w.others(id)...) })
 			if running && took < lastCopyFor || !running && took > 10*time.Second {
 				t.Errorf("running: %v; declared dead after %v", running, took)
 			}
