@@ -100,6 +100,7 @@ func TestLastCopyPostponesDeath(t *testing.T) {
 			w.cluster(3)
 			id := w.others(w.raft.leaderID())[0]
 			holder.Store(id)
+			time.Sleep(10 * time.Second) // the hellos at the start of a link count as signs of life too
 			if running {
 				w.firewall(w.nodes[id], memnet.DropSent)
 			} else {
