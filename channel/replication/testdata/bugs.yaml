@@ -6,3 +6,9 @@
   new: 'if serves && w.Session == 0 && !slices.ContainsFunc'
   run: TestContinuity
   want: run
+- name: an owner that is cut off continues without a replica
+  file: sender.go
+  old: 's.holding = s.stalled && s.mayBeCutOff()'
+  new: 's.holding = false'
+  run: TestCutOffOwnerKeepsItsReplica
+  want: G7
