@@ -43,9 +43,6 @@ node:
 cluster:
   secrets: ["%s"]  # the same on all nodes
 
-state_events:
-  loss_grace: 75s                # wait for clients whose connections break
-
 apps:
 - id: main
   keys:
