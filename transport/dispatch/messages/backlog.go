@@ -6,21 +6,18 @@ import (
 	"hash/fnv"
 	"time"
 
-	"innkeeper/actor/std/backoff"
 	"innkeeper/channel"
 	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
 )
 
 // A queue has a bounded number of channels. Beyond it, those whose messages are stored spill: they leave the queue, and their cursors stay
 // where they are. When half of the queue is free, a scan of the disk finds them.
 
-// The pauses between two scans for the same app.
-const (
-	refillPauseFirst = time.Second
-	refillPauseMost  = time.Minute
-)
+// refillPause is the shortest time between two scans for the same app.
+const refillPause = time.Second
 
 // Backlog is the part of host.Host that keeps the progress of individual rules in stored channels.
 type Backlog interface {
@@ -66,7 +63,7 @@ func (r *rule) refillLater() {
 // refill scans the disk until the queue is full, or has all of its channels. Later versions of the rule have the same queue.
 func (r *rule) refill(ctx context.Context) {
 	a, q := r.app, r.queue
-	for pause := refillPauseFirst; ; {
+	for failures := 0; ; {
 		var spills int
 		a.locked(func() {
 			spills, q.refilling = q.spills, q.needsRefill() && a.serves(q)
@@ -83,11 +80,15 @@ func (r *rule) refill(ctx context.Context) {
 				q.spills = 0
 			}
 		})
+		pause := refillPause
+		if complete {
+			failures = 0
+		} else {
+			failures++
+			pause += health.Delay(failures, r.cfg.Rand())
+		}
 		if !runner.Sleep(ctx, pause) {
 			return
-		}
-		if pause = backoff.Next(pause, refillPauseFirst, refillPauseMost); complete {
-			pause = refillPauseFirst
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/actor/std/backoff"
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
 )
 
@@ -22,9 +22,8 @@ import (
 const (
 	// startSlack allows for the differences between the nodes' estimates of cluster time.
 	startSlack = time.Second
-	// The pauses after a failure to record the starts of an app.
-	recordPauseFirst = 20 * time.Millisecond
-	recordPauseMost  = time.Second
+	// recordPauseMost bounds the pause after a failure to record the starts of an app, because its new rules wait for that.
+	recordPauseMost = time.Second
 )
 
 // starts is an app's row. It has the Unix time in ms, or 0, of each rule that needs one, by startName.
@@ -148,7 +147,7 @@ func (k *startKeeper) wake(id string) {
 }
 
 func (k *startKeeper) run(ctx context.Context, id string) {
-	for pause := time.Duration(0); ; {
+	for failures := 0; ; {
 		state := k.update(id, func(s *startState) { *s = startState{running: s.due, prune: s.prune && !s.due} })
 		if !state.due {
 			return
@@ -161,7 +160,7 @@ func (k *startKeeper) run(ctx context.Context, id string) {
 		if !errors.Is(err, tables.ErrExists) {
 			k.engine.cfg.Logger.Debug("cannot record the start of a rule in the partition log; retrying", "app", id, "err", err)
 		}
-		if pause = backoff.Next(pause, recordPauseFirst, recordPauseMost); !runner.Sleep(ctx, pause) {
+		if failures++; !runner.Sleep(ctx, min(health.Delay(failures, k.engine.cfg.Rand()), recordPauseMost)) {
 			return
 		}
 	}
