@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
@@ -41,7 +40,7 @@ type simulatedOwner struct {
 }
 
 func newSimulatedOwner(t *testing.T, rule dispatch.Rule, random func() float64) dispatchtest.Sender {
-	return startOwner(t, rule, Config{Rand: random}, archive.BacklogAge) // no draw comes near the bound on bytes
+	return startOwner(t, rule, Config{Rand: random}, backlogAge) // no draw comes near the bound on bytes
 }
 
 func startOwner(t *testing.T, rule dispatch.Rule, config Config, retention time.Duration) *simulatedOwner {

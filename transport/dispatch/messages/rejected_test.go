@@ -10,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/archive"
 	"innkeeper/transport/dispatch"
 )
+
+// backlogAge is how long a node keeps undelivered messages; see archive.BacklogAge.
+const backlogAge = 72 * time.Hour
 
 // These are the rows of the manual's table about a stored message that keeps failing.
 func TestHowLongAFailingMessageHoldsUpItsChannel(t *testing.T) {
@@ -32,7 +34,7 @@ func TestHowLongAFailingMessageHoldsUpItsChannel(t *testing.T) {
 				var repaired atomic.Bool
 				f := &firewall{status: c.status, rejects: func(body string) bool { return !repaired.Load() && strings.Contains(body, `"id1:`) }}
 				rule := dispatch.Rule{ID: "r", App: "demo", Source: dispatch.SourceChannelMessage, URL: "http://backend.test/"}
-				owner := startOwner(t, rule, Config{Client: &http.Client{Transport: f}}, archive.BacklogAge)
+				owner := startOwner(t, rule, Config{Client: &http.Client{Transport: f}}, backlogAge)
 				expect := func(want ...string) {
 					t.Helper()
 					f.mu.Lock()
