@@ -57,7 +57,7 @@ type SignedOut interface {
 	Has(session string) bool
 	// Current reports whether Has knows what was signed out at other nodes.
 	Current() bool
-	// Add ends a session, which would end by itself at a time. An error says why other nodes may still accept it.
+	// Add ends a session that would otherwise last until a time. After an error, other nodes may still accept it.
 	Add(ctx context.Context, session string, until time.Time) error
 }
 

@@ -50,7 +50,7 @@ func NewDevCmd() DevCmd { return DevCmd{Settings: settingFlags(DevDefaults(), de
 func (DevCmd) Help() string {
 	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
 
-The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id, which it ignores in a file. Its defaults are log.level warn, auth.apps_api true and admin.anonymous admin.
+The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id, which it ignores in a file. Three defaults differ: log.level is warn, auth.apps_api is true, and admin.anonymous is admin.
 
 Examples:
   innkeeper dev
