@@ -1,8 +1,11 @@
 package archive
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 func TestNotesOutlastARestartAndConflictsKeepPublishesVisible(t *testing.T) {
@@ -36,4 +39,50 @@ func TestNotesOutlastARestartAndConflictsKeepPublishesVisible(t *testing.T) {
 	step(chat, at(38), first+second, Entry{At: at(50), Data: data, Hidden: true}) // it follows a visible publish
 	step(chat, at(20).previous(), first+second, Entry{At: at(20), Data: data})    // another disk has it as visible
 	step(chat, at(20).previous(), second, Entry{At: at(30), Sent: true})
+}
+
+// A salvage copies a large channel in several commits, between which the channel is trimmed.
+func TestSalvageKeepsBacklogsAndNotes(t *testing.T) {
+	t.Parallel()
+	const publishes, size = 48, salvageBytes / 8
+	chat := Keep{Age: time.Hour, Group: "chat"}
+	for name, c := range map[string]struct {
+		before, keep Keep
+		hidden       Serial
+	}{
+		"only for rules":   {Keep{Age: BacklogAge, Group: BacklogGroup}, Keep{Age: BacklogAge, Group: BacklogGroup}, Serial{}},
+		"hidden":           {Keep{Age: BacklogAge, Group: BacklogGroup}, chat, Serial{Ms: 40}},
+		"beyond its count": {Keep{Count: 4, Group: "chat"}, Keep{Count: 4, Group: "chat"}, Serial{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opt := Options{Dir: testDir, FS: vfs.NewMem(), Now: func() int64 { return 1000 }, Expired: func() Serial { return Serial{Ms: 40} }}
+			s, err := Open(opt)
+			must(t, err)
+			sent, ahead := Serial{N: 1}, Positions("").with(7, Serial{Ms: 30})
+			write(t, s, channelNo(1), c.before, Entry{At: Serial{Ms: 1}, Data: []byte("x"), InitialSent: sent})
+			fillChannel(t, s, 1, 2, publishes, size, c.before)
+			write(t, s, channelNo(1), c.keep, ahead.Entries()...)
+			flush(t, s)
+			must(t, s.Close())
+			paths, err := listFiles(opt.FS, testDir, "")
+			must(t, err)
+			for _, path := range paths {
+				if strings.Contains(path, "MANIFEST") {
+					must(t, opt.FS.Remove(path))
+				}
+			}
+
+			s, err = Open(opt)
+			must(t, err)
+			defer s.Close()
+			if d := s.Damage(); d == nil || !d.Salvaging {
+				t.Fatalf("the damage is %+v, want a salvage", d)
+			}
+			salvageAll(t, s)
+			u, err := s.Usage(channelNo(1))
+			if err != nil || u.Count != publishes || u.Sent != sent || u.Ahead != ahead || u.Hidden != c.hidden {
+				t.Errorf("%d of %d publishes are left, with the cursor %v, the positions %x, and hidden up to %v (%v)", u.Count, publishes, u.Sent, u.Ahead, u.Hidden, err)
+			}
+		})
+	}
 }

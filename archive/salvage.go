@@ -177,6 +177,8 @@ func (v *salvage) write(ctx context.Context) error {
 	for i := range v.batch {
 		v.batch[i].Hidden = st.Hides(v.batch[i].At)
 	}
+	// The cursor is part of every write, because it keeps undelivered publishes from being trimmed before the next one.
+	v.batch = append(v.batch, Entry{At: st.Sent, Sent: true})
 	o := op{channel: c, keep: st.keep, entries: v.batch, salvaged: true}
 	before := v.unsaved
 	v.unsaved += v.bytes + opCost*(1+len(v.batch)/4)
@@ -191,7 +193,7 @@ func (v *salvage) write(ctx context.Context) error {
 func (v *salvage) advance(ctx context.Context, next uint64) error {
 	if v.found.Count > 0 {
 		st, _ := v.remains.state(v.number)
-		v.batch = append(v.batch, Entry{At: st.Sent, Sent: true}, Entry{At: st.Trimmed, Trimmed: true})
+		v.batch = append(v.batch, Entry{At: st.Trimmed, Trimmed: true})
 		v.batch = append(v.batch, st.Ahead.Entries()...)
 		if err := v.write(ctx); err != nil {
 			return err
