@@ -134,17 +134,7 @@ func TestEnablingPersistExposesNoBacklog(t *testing.T) {
 						}
 					}
 					publishVisible("chat:0", "m-in-memory")
-					if restart {
-						restartWithApp(a, persist)
-					} else {
-						for _, n := range a.Nodes {
-							a.Must(n.Reload(func(c *config.Config) {
-								c.Apps = slices.Clone(c.Apps)
-								persist(&c.Apps[0])
-							}))
-						}
-						time.Sleep(nodetest.Spread)
-					}
+					changeApp(a, restart, persist)
 					expectHistory("after the change")
 					publishVisible("chat:1", "m-persisted")
 					time.Sleep(5 * time.Minute)
@@ -160,6 +150,41 @@ func TestEnablingPersistExposesNoBacklog(t *testing.T) {
 					target.setDown(false)
 					target.await(a, want)
 					expectHistory("after the delivery")
+				})
+			})
+		}
+	}
+}
+
+// changeApp changes the app "demo" in the files of all nodes, with a restart or a reload.
+func changeApp(a *nodetest.App, restart bool, change func(*config.App)) {
+	if restart {
+		restartWithApp(a, change)
+		return
+	}
+	for _, n := range a.Nodes {
+		a.Must(n.Reload(func(c *config.Config) {
+			c.Apps = slices.Clone(c.Apps)
+			change(&c.Apps[0])
+		}))
+	}
+	time.Sleep(nodetest.Spread)
+}
+
+func TestRuleThatMovesIntoTheFileKeepsItsBacklog(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprintf("nodes=%d,restart=%t", nodes, restart), func(t *testing.T) {
+				nodetest.Run(t, nodetest.Options{Nodes: nodes}, func(c *nodetest.Cluster) {
+					a, target := c.Demo(), &inbox{down: true}
+					c.Backend.Handle("/inbox", target)
+					a.Change("POST", "/rules", fmt.Sprintf(`{"id":%q,"source":"channel.message","target":{"url":%q}}`, messageRule.ID, messageRule.Target.URL))
+					time.Sleep(nodetest.Spread)
+					want := publishTexts(a, "waiting", 10, 5)
+					time.Sleep(5 * time.Second)
+					changeApp(a, restart, func(app *config.App) { app.Rules = []config.Rule{messageRule} })
+					target.setDown(false)
+					target.await(a, want)
 				})
 			})
 		}

@@ -18,6 +18,8 @@ import (
 // A rule of the configuration file has no time of creation, so it would receive what other rules have left undelivered, even deleted ones. The
 // partition log therefore records when each such rule was first served. An app gets its row with its first message or presence rule, and
 // keeps it. The rules that it has at that time have no start, because an earlier release may have left messages for them.
+//
+// The row also has the starts of the rules that were created through the API, because a rule of the file can take one over with its backlog.
 
 const (
 	// startSlack allows for the differences between the nodes' estimates of cluster time.
@@ -26,7 +28,7 @@ const (
 	recordPauseMost = time.Second
 )
 
-// starts is an app's row. It has the Unix time in ms, or 0, of each rule that needs one, by startName.
+// starts is an app's row. It has the Unix time in ms, or 0, of each rule, by startName.
 type starts map[string]int64
 
 func startsKey(app string) string { return app + "/starts" }
@@ -43,11 +45,12 @@ type ruleStart struct {
 // startOf returns the start of a rule that this node begins to serve. k may be nil.
 func (k *startKeeper) startOf(r *rule) *ruleStart {
 	s := &ruleStart{known: make(chan struct{})}
-	hasOwn := r.Rule.Since != 0 || r.Rule.Format == dispatch.Pusher
-	if k == nil || hasOwn || r.source != channel.SourceHistory {
-		s.set(sinceOf(&r.Rule, time.Now()))
-	} else {
+	inRow := k != nil && r.source == channel.SourceHistory && r.Rule.Format != dispatch.Pusher
+	if inRow {
 		s.served = time.Now()
+	}
+	if hasOwn := r.Rule.Since != 0; hasOwn || !inRow {
+		s.set(sinceOf(&r.Rule, time.Now()))
 	}
 	return s
 }
