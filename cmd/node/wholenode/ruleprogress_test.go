@@ -89,16 +89,22 @@ func TestLaterRuleOfTheFileReceivesNoBacklog(t *testing.T) {
 		"added with its ID":   {nil, {sameID}},
 		"added beside it":     {{messageRule, other}},
 	} {
-		for _, nodes := range []int{1, 3} {
-			t.Run(fmt.Sprint(name, ",nodes=", nodes), func(t *testing.T) {
-				withInbox(t, nodes, config.Namespace{}, func(a *nodetest.App, first *inbox) {
+		for _, c := range []struct {
+			nodes   int
+			restart bool
+		}{{1, true}, {3, true}, {1, false}, {3, false}} {
+			t.Run(fmt.Sprintf("%s,nodes=%d,restart=%t", name, c.nodes, c.restart), func(t *testing.T) {
+				withInbox(t, c.nodes, config.Namespace{}, func(a *nodetest.App, first *inbox) {
+					if !c.restart { // the time of this commit must not become the start of a later rule
+						changeApp(a, false, func(app *config.App) { app.Namespaces = nil })
+					}
 					later := &inbox{down: true}
 					a.Backend.Handle("/later", later)
 					first.setDown(true)
 					publishTexts(a, "backlog", 10, 5)
 					time.Sleep(5 * time.Second)
 					for _, rules := range files {
-						restartWithApp(a, func(app *config.App) { app.Rules = rules })
+						changeApp(a, c.restart, func(app *config.App) { app.Rules = rules })
 					}
 					want := publishTexts(a, "own", 3, 3)
 					time.Sleep(time.Minute)

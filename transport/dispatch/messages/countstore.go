@@ -34,7 +34,7 @@ type Owner interface {
 	RepeatCounts(app string)
 }
 
-// CountStoreConfig connects occupancy rules to the partition log. All fields are required.
+// CountStoreConfig connects occupancy rules to the partition log. All fields but FileCommittedMs are required.
 type CountStoreConfig struct {
 	Log   tables.Log
 	Owner func() Owner
@@ -42,6 +42,8 @@ type CountStoreConfig struct {
 	Settled func(context.Context) error
 	// Keep reports whether an app may have rules that this node does not serve now.
 	Keep func(app string) bool
+	// FileCommittedMs returns the cluster time at which the configuration file that this node serves was committed, or 0 if it has not been.
+	FileCommittedMs func() int64
 }
 
 // countStore reconciles CountTable with the queues of this node. An app has a goroutine while it has unfinished rows or closing channels.

@@ -190,15 +190,35 @@ func (k *startKeeper) plan(id string, prune bool) startsPlan {
 			case s.isKnown():
 				proposed[name] = s.ms
 			case readable:
-				proposed[name], p.unknown[name] = max(k.engine.cfg.Clock.Earliest().Add(-time.Since(s.served)-startSlack).UnixMilli(), 0), s
+				proposed[name], p.unknown[name] = k.engine.cfg.Clock.Earliest().Add(-time.Since(s.served)).UnixMilli(), s
 			default:
 				proposed[name], p.unknown[name] = 0, s
 			}
 		}
 	})
+	if readable {
+		k.backdate(proposed, p.unknown)
+	}
 	p.row = recorded.next(proposed, prune && !k.Keep(id))
 	p.changes = !maps.Equal(p.row, recorded) || readsHistory && !readable
 	return p
+}
+
+// backdate turns the times at which some rules were first served into their starts. An earlier process may have served them, and crashed
+// before it recorded that, so no rule starts later than the commit of its file. The rules must be read first, because a newer one would
+// otherwise get the time of the previous file.
+func (k *startKeeper) backdate(proposed starts, rules map[string]*ruleStart) {
+	var committedMs int64
+	if len(rules) > 0 && k.FileCommittedMs != nil {
+		committedMs = k.FileCommittedMs()
+	}
+	for name := range rules {
+		ms := proposed[name]
+		if committedMs != 0 {
+			ms = min(ms, committedMs)
+		}
+		proposed[name] = max(ms-startSlack.Milliseconds(), 0)
+	}
 }
 
 // record tells the rules of an app their starts, and updates its row.

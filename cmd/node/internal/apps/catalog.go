@@ -223,6 +223,17 @@ func (c *Catalog) AppsAfter(after string) iter.Seq[string] {
 // Adopts reports whether the apps of files include what the control API has created under the same IDs.
 func (c *Catalog) Adopts() bool { return c.adopts.Load() }
 
+// FileCommittedMs returns the cluster time at which the apps in effect were committed. It is 0 while this node uses its own file.
+func (c *Catalog) FileCommittedMs() int64 {
+	if c.replaced.Load() != nil { // read before the state, which a commit changes first
+		return 0
+	}
+	if s, err := c.Applied.State(); err == nil && s.Apps != nil {
+		return s.Apps.TimeMs
+	}
+	return 0
+}
+
 // Resolve returns the apps that are in effect if this node's file has the given ones. Call it from within liveconfig.Store.Update.
 func (c *Catalog) Resolve(file []config.App) []config.App {
 	s, err := c.Applied.State()

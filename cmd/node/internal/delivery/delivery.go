@@ -79,6 +79,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 	d.Messages = messages.New(messages.Config{
 		CountStore: &messages.CountStoreConfig{
 			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts,
+			FileCommittedMs: cfg.Catalog.FileCommittedMs,
 		},
 		Expired: func(app string) { d.serveAgain([]string{app}) },
 		Source:  &d.local, Backlog: &d.local, Keeps: d.retention,
