@@ -20,6 +20,9 @@ var fromStart = archive.Serial{N: 1}
 
 // initialCursor returns the cursor for a channel that has none when a selected publish is written. prev is the position before that publish.
 func (m *Messages) initialCursor(c archive.Channel, prev channel.Stamp) archive.Serial {
+	if m.store.Load().Damage() != nil { // the real cursor may return with a salvage or from a replica
+		return fromStart
+	}
 	table := m.Cluster.Table()
 	if len(table.Slots) == 0 || prev.IsZero() || m.isFetching(place{table.Began, ring.Partition(c.Hash, len(table.Slots))}) {
 		return fromStart
