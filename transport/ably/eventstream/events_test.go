@@ -182,3 +182,14 @@ func TestRequestsAreRead(t *testing.T) {
 		}
 	}
 }
+
+// Node's eventsource package only remembers the ID of an event that has data.
+func TestAQuietStreamEndsWithAnEventThatHasItsID(t *testing.T) {
+	s, w := begun(t, "/sse", "channels=a")
+	before := w.Body.Len()
+	feed(t, s, record{kind: recordRenew}.appendTo(nil))
+	want := fmt.Sprintf("retry: %d\nid: %s\nevent: heartbeat\ndata: \n\n", renewRetryMs, ids(w)[0])
+	if got := w.Body.String()[before:]; got != want {
+		t.Errorf("the stream ends with %q, want %q", got, want)
+	}
+}

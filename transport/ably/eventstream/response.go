@@ -179,17 +179,17 @@ func (r *response) keepalive() {
 	}
 }
 
-// renew ends the stream with the client's position, which it may not have if there was no message.
+// renew ends the stream with the client's position, which it may not have if there was no message. The position is the ID of an event,
+// because libraries such as Node's eventsource ignore an ID without data.
 func (r *response) renew() {
-	switch {
-	case !r.started:
+	if !r.started {
 		r.end(errcode.Errorf(errcode.Disconnected, "the channels were not attached within node.stream_lifetime; reconnect"), true)
-	case r.request.sse:
-		r.body = fmt.Appendf(r.body, "retry: %d\n", renewRetryMs)
-		r.body = r.request.appendEvent(r.body, r.id(r.skip), []byte("\n"))
-	default:
-		r.event(r.id(r.skip), r.request.event("heartbeat", nil))
+		return
 	}
+	if r.request.sse {
+		r.body = fmt.Appendf(r.body, "retry: %d\n", renewRetryMs)
+	}
+	r.event(r.id(r.skip), r.request.event("heartbeat", nil))
 	r.ended = true
 }
 
