@@ -85,6 +85,8 @@ func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 	var usable bool
 	if usable, req.Sequenced = serials.check(pm, c.Resumed()); !usable {
 		msgSerial = serials.generate(h.keys.Clock.Now())
+	} else if !c.UseSerial(msgSerial) {
+		return
 	}
 	channel, err := writableChannel(pm.Channel)
 	switch {

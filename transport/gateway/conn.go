@@ -227,7 +227,7 @@ func (c *Conn) ID() string { return c.session.id }
 func (c *Conn) RemoteAddr() string { return c.link.remoteAddr() }
 
 // Resumed reports whether the connection continues an earlier one.
-func (c *Conn) Resumed() bool { return c.session.resumed }
+func (c *Conn) Resumed() bool { return c.session.resumed() }
 
 // Identity returns the client's current identity, or nil before the login. The result must not be modified.
 func (c *Conn) Identity() *auth.Identity { return c.identity.Load() }

@@ -118,7 +118,7 @@ func ReportRefusal(c *Conn, kind console.Type, name string, explain func() *errc
 func reportLogin(c *Conn) {
 	if t, watched := tapOf(c); watched {
 		e := t.entry(console.Connect, "")
-		if e.Summary = cmp.Or(e.SDK, "connected") + " over " + strings.ReplaceAll(c.link.kind(), "web_socket", "WebSocket"); c.session.resumed {
+		if e.Summary = cmp.Or(e.SDK, "connected") + " over " + strings.ReplaceAll(c.link.kind(), "web_socket", "WebSocket"); c.session.resumed() {
 			e.Summary += ", resumed"
 		}
 		t.record(e, nil)

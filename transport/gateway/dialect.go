@@ -75,8 +75,6 @@ type Login struct {
 
 	ID      string // with Handshake.NoResume, replaces the random connection ID; it must be unique in the cluster
 	Indexed bool   // calls Conn.SetUser with the client ID before the client is accepted
-
-	recoveredEra uint64 // see Whereabouts; set when the connection is claimed
 }
 
 // Handler is a dialect's state for one connection. It should be small, and have no goroutine, timer or buffer.

@@ -38,7 +38,7 @@ type returnWait struct {
 // counts, so a close frame that only echoes this node's own is no goodbye.
 func (e ending) wait(reconnectGrace time.Duration) returnWait {
 	switch e.reason {
-	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated:
+	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated, CloseStaleRecovery:
 		return returnWait{grace: reconnectGrace}
 	case CloseLifetime:
 		return returnWait{grace: streamRenewalGrace, lost: true, elapsed: e.silence}

@@ -19,6 +19,7 @@ func TestEndingsAreClassified(t *testing.T) {
 		"echoed close frame":        {ending{reason: CloseDrained, closeFrame: true}, reconnect, reconnect},
 		"close after a slow attach": {ending{reason: CloseGone, closeFrame: true, keptWaiting: true}, reconnect, loss},
 		"close after a timeout":     {ending{reason: CloseGone, closeFrame: true, pongOverdue: true}, 0, loss},
+		"stale recovery key":        {ending{reason: CloseStaleRecovery}, reconnect, reconnect},
 		"closed tab":                {ending{reason: CloseGone, closeFrame: true, goingAway: true}, 0, 0},
 		"close frame of a proxy":    {ending{reason: CloseGone, closeFrame: true, goingAway: true, proxyFailed: true}, reconnect, loss},
 		"closed stream":             {ending{reason: CloseGone, hungUp: true}, 0, 0},

@@ -96,10 +96,10 @@ func (c *Conn) openSession(id *auth.Identity, l *Login) (resumeErr *errcode.Erro
 		resumeKey = "" // other nodes cannot be asked for the session
 	}
 	if !l.Standby {
-		c.session, l.recoveredEra, resumeErr = c.g.sessions.open(id, resumeKey, l.Recover)
+		c.session, resumeErr = c.g.sessions.open(id, resumeKey, l.Recover)
 	}
 	c.identity.Store(id)
-	c.g.sessions.register(c, l.recoveredEra)
+	c.g.sessions.register(c)
 	return resumeErr
 }
 

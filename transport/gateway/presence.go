@@ -83,7 +83,7 @@ func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
 	o := ch.presence[c.session.id]
 	switch {
 	case o == nil:
-		o = &presenceOwner{connID: c.session.id, complete: !c.session.resumed} // a resumed one may have entered members elsewhere
+		o = &presenceOwner{connID: c.session.id, complete: !c.session.resumed()} // a resumed one may have entered members elsewhere
 		ch.addPresence(o)
 	case o.conn == c:
 		return o
@@ -108,7 +108,7 @@ func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
 func (t *presenceTracker) modesChanged(a *attachment) {
 	o := a.channel.presence[a.conn.session.id]
 	switch {
-	case a.has(frame.ModePresence) && (a.conn.session.resumed || o != nil):
+	case a.has(frame.ModePresence) && (a.conn.session.resumed() || o != nil):
 		t.ownerFor(a)
 	case o != nil && o.conn == a.conn && a.use.withPresence == 0:
 		t.release(o)

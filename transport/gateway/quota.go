@@ -34,7 +34,7 @@ func admitConnection(c *Conn, reserved bool) *errcode.Error {
 		refusal = Closure{Reason: CloseLimited, Err: r.Info(), Reconnect: true}
 	} else if reserved || cfg.Quotas == nil || !cfg.Quotas.Limited(limits.Connections, app) {
 		count()
-	} else if refusal = reserveConnection(cfg, app, c.session.resumed); refusal.Err == nil {
+	} else if refusal = reserveConnection(cfg, app, c.session.resumed()); refusal.Err == nil {
 		cfg.Quotas.Commit(limits.Connections, app, count)
 	}
 	if refusal.Err != nil {

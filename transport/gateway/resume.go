@@ -18,9 +18,9 @@ type Whereabouts struct {
 	Ago  time.Duration // for Dropped: how long it has had no socket
 	Boot uint64        // for Moved: the auth.BootTag of the node that took it over
 
-	// For Dropped. Both are 0 if they are unknown.
-	Era          uint64 // of its latest socket
-	RecoveredEra uint64 // of the socket that last recovered it
+	// For Dropped. Both are zero if they are unknown.
+	Era uint64 // of its latest socket
+	Inheritance
 }
 
 // Claim is a client's request to continue a connection.
@@ -72,32 +72,40 @@ type session struct {
 	key         string // lets the client resume
 	era         uint64 // increases with each resume; owners use it as a fencing token for presence
 	previousEra uint64 // of the socket that was resumed
-	resumed     bool
+
+	inherited *Inheritance // nil unless the connection was resumed; constant once it is registered
 }
+
+func (s *session) resumed() bool { return s.inherited != nil }
 
 // Release gives up a connection because the boot with the tag to resumes it, and reports what this gateway knows about it.
 func (g *Gateway) Release(claim Claim, to uint64) Whereabouts { return g.sessions.release(claim, to) }
 
-// open resumes the session of resumeKey if it can, and starts a new one otherwise. It also returns the session's
-// Whereabouts.RecoveredEra. The error explains a failed resume.
-func (t *sessionTable) open(id *auth.Identity, resumeKey string, recovers bool) (session, uint64, *errcode.Error) {
+// open resumes the session of resumeKey if it can, and starts a new one otherwise. The error explains a failed resume.
+func (t *sessionTable) open(id *auth.Identity, resumeKey string, recovers bool) (session, *errcode.Error) {
 	if resumeKey == "" {
-		return t.succeed(id, auth.ConnectionKey{}, 0), 0, nil
+		return t.succeed(id, auth.ConnectionKey{}, 0), nil
 	}
 	previous, w, err := t.claim(id, resumeKey, recovers)
-	if err != nil || !recovers {
-		return t.succeed(id, previous, 0), w.RecoveredEra, err
+	if err != nil {
+		return t.succeed(id, auth.ConnectionKey{}, 0), err
 	}
-	s := t.succeed(id, previous, w.Era) // the recovery key may be older than the key of the client that it displaces
-	return s, s.era, nil
+	s := t.succeed(id, previous, w.Era) // a recovery key may be older than the key of the client that it displaces
+	*s.inherited = w.inheritance()
+	if recovers {
+		s.inherited.RecoveredEra, s.inherited.MinSerial = s.era, s.inherited.NextSerial
+	}
+	return s, nil
 }
 
 // succeed returns the session that continues a key's connection, or a new one for the zero key. Its era is above both that of the key and
 // latestEra.
 func (t *sessionTable) succeed(id *auth.Identity, previous auth.ConnectionKey, latestEra uint64) session {
-	s := session{id: previous.ID, resumed: previous.ID != "", previousEra: uint64(previous.MadeMs)}
-	if !s.resumed {
+	s := session{id: previous.ID, previousEra: uint64(previous.MadeMs)}
+	if s.id == "" {
 		s.id = auth.NewConnectionID()
+	} else {
+		s.inherited = new(Inheritance)
 	}
 	now := time.UnixMilli(max(t.cfg.Auth.Clock.Now().UnixMilli(), previous.MadeMs+1, int64(latestEra)+1)) // the era increases even if the nodes' clocks disagree
 	key := auth.ConnectionKey{ID: s.id, Boot: t.bootTag, ClientID: id.ClientID}

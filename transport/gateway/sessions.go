@@ -12,26 +12,21 @@ type sessionTable struct {
 	cfg     *Config
 	bootTag uint64
 
-	mu        sync.Mutex
-	byID      map[string]*Conn
-	recovered map[string]uint64 // Whereabouts.RecoveredEra of the connections in byID that have one
-	departed  departureLog
+	mu       sync.Mutex
+	byID     map[string]*Conn
+	departed departureLog
 }
 
 func (t *sessionTable) init(cfg *Config) {
 	t.cfg, t.bootTag, t.byID = cfg, auth.BootTag(cfg.Boot), map[string]*Conn{}
-	t.recovered = map[string]uint64{}
 	t.departed = departureLog{ttl: cfg.ConnectionStateTTL, byID: map[string]departure{}}
 }
 
 // register makes c the holder of its ID, and closes the previous holder.
-func (t *sessionTable) register(c *Conn, recoveredEra uint64) {
+func (t *sessionTable) register(c *Conn) {
 	t.mu.Lock()
 	previous := t.byID[c.session.id]
 	t.byID[c.session.id] = c
-	if recoveredEra > 0 {
-		t.recovered[c.session.id] = recoveredEra
-	}
 	delete(t.departed.byID, c.session.id)
 	t.mu.Unlock()
 	if previous != nil {
@@ -41,6 +36,7 @@ func (t *sessionTable) register(c *Conn, recoveredEra uint64) {
 
 // closed records the end of a connection, unless another one holds its ID by now.
 func (t *sessionTable) closed(c *Conn, now time.Time) {
+	inheritance := inheritanceFrom(c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byID[c.session.id] != c {
@@ -51,8 +47,7 @@ func (t *sessionTable) closed(c *Conn, now time.Time) {
 	if c.closeReason().resumable() {
 		fate = Dropped
 	}
-	t.departed.add(c.session.id, departure{at: now, fate: fate, era: c.session.era, recoveredEra: t.recovered[c.session.id]})
-	delete(t.recovered, c.session.id)
+	t.departed.add(c.session.id, departure{at: now, fate: fate, era: c.session.era, inheritance: inheritance})
 }
 
 // release hands an ID over to a boot, which may be this one, and closes the connection that held it.
@@ -60,6 +55,8 @@ func (t *sessionTable) release(claim Claim, to uint64) Whereabouts {
 	w, holder := t.handOver(claim, to, time.Now())
 	if holder != nil {
 		holder.Close(Closure{Reason: CloseSuperseded})
+		holder.window.close() // another call of Close may not have got that far
+		w.Inheritance = inheritanceFrom(holder)
 	}
 	return w
 }
@@ -70,14 +67,19 @@ func (t *sessionTable) handOver(claim Claim, to uint64, now time.Time) (Whereabo
 	id := claim.ID
 	w, holder := t.departed.lookup(id, now), t.byID[id]
 	if holder != nil {
-		w = Whereabouts{Fate: Dropped, Era: holder.session.era, RecoveredEra: t.recovered[id]}
+		if holder.closeReason() == CloseStaleRecovery { // its client returns while the socket is still lingering
+			return Whereabouts{Fate: Closed}, nil
+		}
+		w = Whereabouts{Fate: Dropped, Era: holder.session.era}
+		if holder.session.resumed() {
+			w.Inheritance = *holder.session.inherited
+		}
 	}
 	if !claim.Recover && claim.Era < w.RecoveredEra {
 		return Whereabouts{Fate: Recovered}, nil
 	}
 	if w.Fate == Dropped && w.Ago <= t.departed.ttl && to != t.bootTag { // a local resume registers the ID again in a moment
 		delete(t.byID, id)
-		delete(t.recovered, id)
 		t.departed.add(id, departure{at: now, fate: Moved, to: to})
 	}
 	return w, holder
@@ -99,7 +101,8 @@ type departure struct {
 	fate Fate
 	to   uint64 // for Moved
 
-	era, recoveredEra uint64 // see Whereabouts
+	era         uint64 // see Whereabouts
+	inheritance Inheritance
 }
 
 type departureRef struct {
@@ -134,7 +137,7 @@ func (l *departureLog) lookup(id string, now time.Time) Whereabouts {
 	d, known := l.byID[id]
 	switch {
 	case known && d.fate == Dropped:
-		return Whereabouts{Fate: Dropped, Ago: now.Sub(d.at), Era: d.era, RecoveredEra: d.recoveredEra}
+		return Whereabouts{Fate: Dropped, Ago: now.Sub(d.at), Era: d.era, Inheritance: d.inheritance}
 	case known:
 		return Whereabouts{Fate: d.fate, Boot: d.to}
 	case !l.evicted.IsZero() && now.Sub(l.evicted) < l.ttl:

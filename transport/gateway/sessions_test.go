@@ -19,7 +19,7 @@ func TestFatesOfConnections(t *testing.T) {
 	held := func(h *sessionTable, id string) *Conn {
 		c := &Conn{session: session{id: id}}
 		c.closed.Store(uint32(CloseSuperseded)) // so that closing it again does nothing
-		h.register(c, 0)
+		h.register(c)
 		return c
 	}
 	asks := func(t *testing.T, h *sessionTable, to uint64, s int, want Whereabouts, had *Conn) {

@@ -24,9 +24,10 @@ func standBy(c *Conn, l *Login) {
 // must reconnect if that fails.
 func activate(c *Conn, l *Login) bool {
 	_, w, err := c.g.sessions.claim(&l.Identity, l.ResumeKey, false)
-	l.recoveredEra = w.RecoveredEra
 	if err != nil {
 		c.disconnect(CloseRefused, errcode.Errorf(errcode.Disconnected, "%s; reconnect", err.Message))
+		return false
 	}
-	return err == nil
+	c.session.inherited = new(w.inheritance())
+	return true
 }

@@ -27,6 +27,8 @@ type publishWindow struct {
 	first, last int64
 	answered    bool
 
+	nextSerial int64 // above every number that was passed to useSerial
+
 	closed      bool
 	delayedAt   time.Time     // when a publish last had to wait for an owner's window
 	gone        chan struct{} // closed with the window; nil until beginWait is called
@@ -83,6 +85,16 @@ func (w *publishWindow) add(req Request, size int, cfg *Config) (slot windowSlot
 	w.entries = slices.Insert(w.entries, i, windowEntry{windowSlot: slot, result: Result{Ref: req.Ref}, size: int32(size)})
 	w.bytes += size
 	return slot, true
+}
+
+// useSerial records a MsgSerial. It returns false if the connection is closed.
+func (w *publishWindow) useSerial(serial int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.closed {
+		w.nextSerial = max(w.nextSerial, serial+1)
+	}
+	return !w.closed
 }
 
 func (w *publishWindow) full(cfg *Config) bool {
@@ -209,6 +221,17 @@ func (l *lazyWindow) get() *publishWindow {
 	}
 	l.window.CompareAndSwap(nil, new(publishWindow))
 	return l.window.Load()
+}
+
+// nextSerial returns a number above every recorded MsgSerial, or 0 if there is none.
+func (l *lazyWindow) nextSerial() int64 {
+	w := l.window.Load()
+	if w == nil {
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.nextSerial
 }
 
 // recentlyDelayed reports whether the read loop is being slowed down, so that the client's latest frames may still be unread.

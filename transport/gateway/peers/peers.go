@@ -27,7 +27,7 @@ const (
 	recoverClaim   = 1
 	claimBytes     = 1 + 8
 
-	answerBytes      = 1 + 4*8
+	answerBytes      = 1 + 6*8
 	shortAnswerBytes = 1 + 2*8 // the answer to a question that ends after the ID; remove in 0.12
 )
 
@@ -132,7 +132,9 @@ func appendWhereabouts(dst []byte, w gateway.Whereabouts) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(w.Ago))
 	dst = binary.BigEndian.AppendUint64(dst, w.Boot)
 	dst = binary.BigEndian.AppendUint64(dst, w.Era)
-	return binary.BigEndian.AppendUint64(dst, w.RecoveredEra)
+	dst = binary.BigEndian.AppendUint64(dst, w.RecoveredEra)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(w.NextSerial))
+	return binary.BigEndian.AppendUint64(dst, uint64(w.MinSerial))
 }
 
 func readWhereabouts(b []byte) (gateway.Whereabouts, error) {
@@ -144,7 +146,12 @@ func readWhereabouts(b []byte) (gateway.Whereabouts, error) {
 	}
 	return gateway.Whereabouts{
 		Fate: gateway.Fate(b[0]), Ago: time.Duration(binary.BigEndian.Uint64(b[1:])), Boot: binary.BigEndian.Uint64(b[9:]),
-		Era: binary.BigEndian.Uint64(b[17:]), RecoveredEra: binary.BigEndian.Uint64(b[25:]),
+		Era: binary.BigEndian.Uint64(b[17:]),
+		Inheritance: gateway.Inheritance{
+			RecoveredEra: binary.BigEndian.Uint64(b[25:]),
+			NextSerial:   int64(binary.BigEndian.Uint64(b[33:])),
+			MinSerial:    int64(binary.BigEndian.Uint64(b[41:])),
+		},
 	}, nil
 }
 

@@ -68,7 +68,7 @@ func TestReleaseOnAnotherNode(t *testing.T) {
 		}
 	}
 	resume, recovery := gateway.Claim{ID: "x", Era: ':'}, gateway.Claim{ID: "x", Era: 5, Recover: true}
-	dropped := gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Second, Era: 9, RecoveredEra: 8}
+	dropped := gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Second, Era: 9, Inheritance: gateway.Inheritance{RecoveredEra: 8, NextSerial: 7, MinSerial: 6}}
 	for _, w := range []gateway.Whereabouts{dropped, {Fate: gateway.Moved, Boot: 7}, {Fate: gateway.Recovered}} {
 		exchange(resume, resume, w, w)
 		exchange(recovery, recovery, w, w)
