@@ -193,3 +193,13 @@ func TestAQuietStreamEndsWithAnEventThatHasItsID(t *testing.T) {
 		t.Errorf("the stream ends with %q, want %q", got, want)
 	}
 }
+
+func TestTheErrorBeforeAReconnectHasAnID(t *testing.T) {
+	s, w := begun(t, "/sse", "channels=a")
+	before := w.Body.Len()
+	feed(t, s, endRecord(errcode.Errorf(errcode.Disconnected, "the node is shutting down"), true).appendTo(nil))
+	want := fmt.Sprintf("id: %s\nevent: error\ndata: {", ids(w)[0])
+	if got := w.Body.String()[before:]; !strings.HasPrefix(got, want) {
+		t.Errorf("the stream ends with %q, want %q and the error", got, want)
+	}
+}

@@ -204,6 +204,8 @@ func (r *response) end(err *errcode.Error, retry bool) {
 		r.start()
 	}
 	switch status := err.StatusCode; {
+	case r.started && r.request.sse && retry: // with the position, as in renew
+		r.event(r.id(r.skip), r.request.errorEvent(err))
 	case r.started:
 		r.event("", r.request.errorEvent(err))
 	case retry && status < 500 && status != http.StatusTooManyRequests && status != http.StatusUnauthorized:
