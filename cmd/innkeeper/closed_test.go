@@ -108,3 +108,22 @@ func TestConfigKeysPrintsOnlyRealSecrets(t *testing.T) {
 		t.Errorf("got %s%s", out, said)
 	}
 }
+
+func TestRunningNodeRefusesPlaceholders(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, t.TempDir())
+	s.serveAsConfigured(t, "--node.trusted_proxies=127.0.0.1").ready(s)
+	for _, secret := range []string{"change-me-app-secret", strongSecret} {
+		for _, args := range [][]string{
+			{"dialects", "set", "demo", "pusher", file(t, "{app_id: '1', key: k, secret: "+secret+"}")},
+			{"keys", "create", "demo", "--secret-file", file(t, "demo.second:"+secret)},
+			{"config", "apply", "--yes", file(t, "apps: [{id: demo, keys: [{key: 'demo.root:"+secret+"'}]}]")},
+		} {
+			code, _, said := command(append(args, "--admin", s.admin)...)
+			refused := code == terminal.ExitRefused && strings.Contains(said, "is a placeholder")
+			if secret == strongSecret && code != terminal.ExitOK || secret != strongSecret && !refused {
+				t.Errorf("%v with the secret %s: exit code %d: %s", args[:2], secret, code, said)
+			}
+		}
+	}
+}

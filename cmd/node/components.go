@@ -240,7 +240,7 @@ func (b *boot) addServer() error {
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
 		Reconciler: b.reconciler, Messages: b.storage.Messages, Reload: n.opts.Reload, Overridden: n.opts.Overridden, WebhookRules: b.delivery.WebhookRules,
-		Dispatcher: b.delivery.Dispatcher,
+		Dispatcher: b.delivery.Dispatcher, RefusePlaceholders: n.opts.RefusePlaceholders,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())

@@ -54,6 +54,8 @@ type Options struct {
 	Release string
 	// AppFiles lists the files that the node may read for apps that are applied from another machine; see config.AppFiles. nil is none.
 	AppFiles func() []string
+	// RefusePlaceholders makes the control API refuse the placeholder secrets that serve refuses in a file.
+	RefusePlaceholders bool
 	// ReadApps returns the apps that the configuration has now, without applying them. The node uses it to notice that apps which were
 	// applied to the cluster are those of its own file. With nil, only a reload shows that.
 	ReadApps func() ([]config.App, error)

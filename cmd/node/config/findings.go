@@ -67,13 +67,26 @@ func (c checker) deployment() {
 	c.openCluster()
 	c.openAdmin()
 	c.proxies()
-	n := &c.cfg.Node
-	proxied := len(n.Proxies()) > 0
-	if proxied || exposed(n.Listen, n.Centrifugo.APIListen, n.Centrifugo.GRPCListen) || exposed(n.ExtraListen...) {
+	if c.cfg.Node.servesOtherMachines() {
 		for i := range c.cfg.Apps {
 			c.appSecrets(fmt.Sprintf("apps[%d]", i), &c.cfg.Apps[i])
 		}
 	}
+}
+
+// servesOtherMachines reports whether clients on other machines can connect, directly or through a proxy.
+func (n *Node) servesOtherMachines() bool {
+	proxied := len(n.Proxies()) > 0
+	return proxied || exposed(n.Listen, n.Centrifugo.APIListen, n.Centrifugo.GRPCListen) || exposed(n.ExtraListen...)
+}
+
+// PlaceholderSecrets returns the problems with which serve would refuse an app on this node. Their keys begin with at.
+func (n *Node) PlaceholderSecrets(at string, app App) []Problem {
+	c := checker{problems: &problems{}}
+	if n.servesOtherMachines() {
+		c.appSecrets(at, &app)
+	}
+	return slices.DeleteFunc(c.odd, func(p Problem) bool { return !p.Fatal })
 }
 
 // exposed reports whether other machines can reach one of the listeners. An empty address is none.

@@ -94,7 +94,7 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 		return c.reload(env, n, log, level, &findings)
 	}
 	n, err = newNode(node.Options{Config: cfg, Reload: reload, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
-		RuntimeDir: env.Variable(reloadsocket.DirectoryVariable),
+		RuntimeDir: env.Variable(reloadsocket.DirectoryVariable), RefusePlaceholders: true,
 		Overridden: config.Overridden(env.Environ, given(c.Settings)),
 		Findings:   func() []config.Problem { return *findings.Load() },
 		ReadApps:   func() ([]config.App, error) { return c.readApps(env) },

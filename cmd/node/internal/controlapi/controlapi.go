@@ -23,6 +23,8 @@ import (
 
 // Config holds the dependencies of an API.
 type Config struct {
+	RefusePlaceholders bool // see node.Options
+
 	View       *clusterview.View
 	Catalog    *apps.Catalog
 	Accounting *accounting.Accounting
@@ -84,6 +86,6 @@ func (a *API) resources() api.Config {
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered, WebhookRules: a.cfg.WebhookRules, Abandons: a.cfg.Dispatcher.Abandons,
-		Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() },
+		Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() }, Placeholders: a.placeholders,
 	}
 }

@@ -70,6 +70,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, control.Invalid(control.Problem{Field: "apps", Message: "is missing; it must be the list of apps as the configuration file has it"})
 	}
 	apps, warnings, problems := config.ReadApps(given)
+	for i, app := range apps {
+		problems = append(problems, a.placeholders(fmt.Sprintf("apps[%d]", i), app)...)
+	}
 	if len(problems) > 0 {
 		return nil, api.Invalid(problems)
 	}
@@ -125,6 +128,14 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; create some of the apps with innkeeper apps create instead"})
 	}
 	return out, err
+}
+
+// placeholders returns the secrets of an app that this node refuses. Only the node can tell, because an applied file may have no listeners.
+func (a *API) placeholders(at string, app config.App) []config.Problem {
+	if !a.cfg.RefusePlaceholders {
+		return nil
+	}
+	return a.env.Config.Node.PlaceholderSecrets(at, app)
 }
 
 // degradations says why the status will have a warning after the apps with a digest are applied.

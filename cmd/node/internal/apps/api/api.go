@@ -17,6 +17,7 @@ import (
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
@@ -95,6 +96,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
+	// Placeholders returns a problem for each placeholder secret that the node refuses. Their keys begin with at. It may be nil.
+	Placeholders func(at string, app config.App) []config.Problem
 	// Abandons counts what deleting a rule about the partition log would abandon.
 	Abandons func(context.Context, *dispatch.Rule) (events.Abandoned, error)
 	// WebhookRules returns the rules of an app's Pusher webhooks.

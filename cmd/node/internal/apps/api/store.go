@@ -83,6 +83,9 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 		if err := checkNotRevoked(definition.Change{Before: current, After: after}); err != nil {
 			return nil, 0, err
 		}
+		if err := s.checkNoNewPlaceholder(current, after); err != nil {
+			return nil, 0, err
+		}
 		var problems []control.Problem
 		for _, p := range definition.Validate(definition.Change{Before: current, After: after}, s.c.Apps.Claims, s.c.Features) {
 			problems = append(problems, control.Problem{Field: p.Field, Message: p.Text})
@@ -93,6 +96,19 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 		return draft.Row, was, nil
 	})
 	return after, err
+}
+
+// checkNoNewPlaceholder refuses a change that adds a placeholder secret. Existing ones do not count, so that an app can be repaired step by
+// step.
+func (s *store) checkNoNewPlaceholder(before, after *definition.App) error {
+	if s.c.Placeholders == nil {
+		return nil
+	}
+	found := s.c.Placeholders("app", after.Config())
+	if len(found) == 0 || len(found) <= len(s.c.Placeholders("app", before.Config())) {
+		return nil
+	}
+	return Invalid(found)
 }
 
 func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) (uint64, error) {
