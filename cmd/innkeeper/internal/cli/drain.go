@@ -64,7 +64,7 @@ func (c DrainCmd) Run(env terminal.Env) error {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
 	fmt.Fprintf(env.Stdout, "%s is being drained\n", got.Draining)
-	d := drainWatch{env: env, node: got.Draining, left: -1}
+	d := newDrainWatch(env, got.Draining, c.Node == "")
 	if err := d.follow(ctx, base); err != nil {
 		return err
 	}
@@ -77,12 +77,23 @@ func (c DrainCmd) Run(env terminal.Env) error {
 type drainWatch struct {
 	env  terminal.Env
 	node string
-	left int // partitions it owned when last seen
+	left int // partitions it owned when last seen; -1 if that is unknown
+	// itself is set if the last response came from the drained node.
+	itself bool
+}
+
+// newDrainWatch returns the watch for a node. itself says that this node has answered the request to drain it.
+func newDrainWatch(env terminal.Env, node string, itself bool) *drainWatch {
+	d := &drainWatch{env: env, node: node, left: -1, itself: itself}
+	if cluster.IsGateway(node) { // it owns no partitions, so it can stop before the first poll
+		d.left = 0
+	}
+	return d
 }
 
 // follow looks until the node is gone.
 func (d *drainWatch) follow(ctx context.Context, base apiclient.Client) error {
-	heard, itself := time.Now(), false // whether it is the node itself that answers
+	heard := time.Now()
 	for {
 		s, err := apiclient.Get[cluster.Status](ctx, base, "/cluster")
 		_, refused := errors.AsType[*apiclient.Refusal](err)
@@ -90,12 +101,14 @@ func (d *drainWatch) follow(ctx context.Context, base apiclient.Client) error {
 		case ctx.Err() != nil:
 			return errors.New("no longer watching; the node continues to drain")
 		case err == nil:
-			heard, itself = time.Now(), s.Node == d.node
+			heard, d.itself = time.Now(), s.Node == d.node
 			if gone := d.see(s); gone {
 				return nil
 			}
-		case d.left == 0 && itself && (!refused || time.Since(heard) > drainPatience):
+		case d.left == 0 && d.itself && (!refused || time.Since(heard) > drainPatience):
 			return nil // it is gone, though a proxy before it may go on answering
+		case time.Since(heard) > drainPatience && d.left < 0:
+			return fmt.Errorf("it no longer responds; to see whether its partitions have moved, run innkeeper cluster members on another node: %w", err)
 		case time.Since(heard) > drainPatience:
 			return fmt.Errorf("it no longer responds, and it had %s left when last seen: %w", plural.Count(d.left, "partition"), err)
 		}

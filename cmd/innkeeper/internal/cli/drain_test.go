@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -37,6 +38,22 @@ func TestDrainBehindAProxy(t *testing.T) {
 		base := apiclient.Client{URL: &url.URL{Scheme: "http", Host: "proxy.example"}, HTTP: &http.Client{Transport: proxy}}
 		if err := d.follow(t.Context(), base); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestDrainedNodeStopsBeforeTheFirstPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proxy := answering(func(r *http.Request) *http.Response {
+			return &http.Response{StatusCode: http.StatusBadGateway, Body: http.NoBody, Request: r}
+		})
+		base := apiclient.Client{URL: &url.URL{Scheme: "http", Host: "proxy.example"}, HTTP: &http.Client{Transport: proxy}}
+		env := terminal.Env{Stdout: io.Discard}
+		if err := newDrainWatch(env, "gw-n2", true).follow(t.Context(), base); err != nil {
+			t.Errorf("a gateway node: %v", err)
+		}
+		if err := newDrainWatch(env, "n2", true).follow(t.Context(), base); err == nil || strings.Contains(err.Error(), "-1") {
+			t.Errorf("a core node, whose partitions may not have moved: %v", err)
 		}
 	})
 }
