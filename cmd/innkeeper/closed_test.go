@@ -127,3 +127,20 @@ func TestRunningNodeRefusesPlaceholders(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeDoesNotStartEmptyInAnotherDirectory(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "data")
+	serveIn := func(dir string) *process {
+		cmd := itself(t, "", "serve", "--config", s.file)
+		cmd.Dir = dir
+		return launch(t, cmd)
+	}
+	home := filepath.Dir(s.file)
+	serveIn(home).ready(s).kill()
+	serveIn(t.TempDir()).refused(terminal.ExitRefused, "does not use the data in "+filepath.Join(home, "data"), "write an absolute path")
+	if code, _, said := command("config", "check", s.file); code != terminal.ExitOK {
+		t.Errorf("config check from another directory: exit code %d: %s", code, said)
+	}
+	serveIn(home).ready(s)
+}

@@ -63,7 +63,7 @@ func resolve(path string) string {
 
 func nodeAbove(dir string) string {
 	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
-		if hasNode(parent) {
+		if HasNode(parent) {
 			return parent
 		}
 	}
@@ -77,7 +77,7 @@ func nodeBelow(dir string) string {
 		var next []string
 		for _, parent := range level {
 			for _, child := range subdirectories(parent) {
-				if hasNode(child) {
+				if HasNode(child) {
 					return child
 				}
 				visited++
@@ -105,7 +105,8 @@ func subdirectories(dir string) (paths []string) {
 	return paths
 }
 
-func hasNode(dir string) bool {
+// HasNode reports whether a directory is the data directory of a node.
+func HasNode(dir string) bool {
 	_, idErr := os.Stat(filepath.Join(dir, nodeFile))
 	_, logErr := os.Stat(filepath.Join(dir, logFile))
 	return idErr == nil && logErr == nil

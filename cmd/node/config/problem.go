@@ -12,7 +12,7 @@ type Problem struct {
 	Text string // the value, what is allowed and what to do
 	Code int    // by which clients tell it from others; 0 for none of its own
 	Kind string `json:"-"` // of a finding that has its own check; see findings.go
-	// Fatal marks a finding that leaves a node open to strangers, so that serve refuses it; see RefuseUnsafe.
+	// Fatal marks a finding that leaves a node open to strangers or without its data, so that serve refuses it; see RefuseUnsafe.
 	Fatal bool `json:"-"`
 }
 

@@ -16,6 +16,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/configsource"
 	"innkeeper/cmd/innkeeper/internal/reloadsocket"
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/datadir"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/centrifugo/configfile"
@@ -188,6 +189,7 @@ func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Proble
 	if err == nil {
 		configsource.PrintGenerated(env.Stdout, made, path)
 		warnings = append(warnings, addExpectedPorts(&cfg.Node, env, importedAddress(imported))...)
+		warnings = append(warnings, c.otherDataDir(path, cfg)...)
 		err = config.RefuseUnsafe(path, warnings)
 	}
 	if c.strayVariables {
@@ -196,11 +198,11 @@ func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Proble
 	} else {
 		warnings = append(warnings, ignoredServers(cfg, env)...)
 	}
-	return cfg, slices.Concat(c.notSelected, warnings, ignored, configsource.JoinWarning(imported, cfg), otherDataDir(path, cfg)), imported, err
+	return cfg, slices.Concat(c.notSelected, warnings, ignored, configsource.JoinWarning(imported, cfg)), imported, err
 }
 
 // otherDataDir reports that a relative data directory exists beside the file, while the node uses the one in the working directory.
-func otherDataDir(file string, cfg config.Config) []config.Problem {
+func (c Cmd) otherDataDir(file string, cfg config.Config) []config.Problem {
 	dir := cfg.Node.DataDir
 	if file == "" || dir == "" || filepath.IsAbs(dir) || cfg.Node.IsGateway() {
 		return nil
@@ -211,7 +213,9 @@ func otherDataDir(file string, cfg config.Config) []config.Problem {
 	if err != nil || os.SameFile(other, used) {
 		return nil
 	}
-	return []config.Problem{{Kind: config.KindDataDir, Key: "node.data_dir",
+	// The node would found an empty cluster in place of the existing one. config check cannot know the node's working directory.
+	startsEmpty := datadir.HasNode(beside) && !datadir.HasNode(dir) && !c.checkOnly
+	return []config.Problem{{Kind: config.KindDataDir, Key: "node.data_dir", Fatal: startsEmpty,
 		Text: fmt.Sprintf("%q is relative to the working directory, so the node does not use the data in %s; write an absolute path", dir, beside)}}
 }
 
