@@ -13,3 +13,10 @@
   run: TestSessionProof
   in: ./transport/control
   says: only the cookie
+- name: access to the metrics opens every route for viewers
+  file: access.go
+  old: 'a.Anonymous == AnonymousMetrics && route.Has(Metrics)'
+  new: 'a.Anonymous == AnonymousMetrics'
+  run: TestShippedConfigurationsAreClosed
+  in: ./cmd/node
+  says: without a credential
