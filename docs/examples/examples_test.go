@@ -295,6 +295,13 @@ func TestCluster(t *testing.T) {
 	if len(nodes) != 3 {
 		t.Fatalf("the script shows %d nodes, want 3", len(nodes))
 	}
+	signIn := regexp.MustCompile(`(?m)^ +(\S+) dashboard --admin (\S+)$`).FindStringSubmatch(strings.Join(e.seen, "\n"))
+	if signIn == nil {
+		t.Fatal("the script does not show how to sign in to the dashboard")
+	}
+	if link, err := exec.Command(signIn[1], "dashboard", "--admin", signIn[2]).CombinedOutput(); err != nil || !strings.Contains(string(link), "#ticket=") {
+		t.Errorf("the command for the dashboard: %v: %s", err, link)
+	}
 	const messages = "/channels/hello/messages?key=demo.root:secret"
 	publish := func(text string) {
 		t.Helper()
