@@ -47,7 +47,7 @@ func unheardQuorum(view *View, servers []Server, me string, unheard func(Peer) b
 func (s *selfCheck) check(view *View, now time.Duration) (suspect bool) {
 	limit := s.cfg.LeaseTTL/2 + s.cfg.LeaseMargin
 	servers := s.cfg.Log.Servers()
-	silent := func(p Peer) bool { return s.liveness.silence(p, now) >= limit && !s.links.Hears(p.Node) }
+	silent := func(p Peer) bool { return s.liveness.silence(p, now) >= limit && !s.links.IsResponsive(p.Node) }
 	unheard := unheardQuorum(view, servers, s.me.Node, silent)
 	if unheard == nil {
 		// Members fall silent at different times. The first lease must not expire while the others have already lost their links.
@@ -77,7 +77,7 @@ func (s *selfCheck) stepDown(unheard []string) {
 
 // resetIfHeard ends the backoff once the links work again, whether or not this node leads.
 func (s *selfCheck) resetIfHeard(view *View) {
-	if s.pause > 0 && unheardQuorum(view, s.cfg.Log.Servers(), s.me.Node, func(p Peer) bool { return !s.links.Hears(p.Node) }) == nil {
+	if s.pause > 0 && unheardQuorum(view, s.cfg.Log.Servers(), s.me.Node, func(p Peer) bool { return !s.links.IsResponsive(p.Node) }) == nil {
 		s.pause, s.retryAt = 0, 0
 	}
 }

@@ -6,8 +6,8 @@ import "time"
 // pairTimeout, and dialed again.
 const contactFor = pairTimeout + dialTimeout
 
-// Hears reports whether both connections of the link with a node have carried its frames or pongs recently.
-func (l *Manager) Hears(node string) bool {
+// IsResponsive reports whether both connections of the link with a node have carried its frames or pongs recently.
+func (l *Manager) IsResponsive(node string) bool {
 	p := l.peer(node)
 	if p == nil {
 		return false

@@ -54,7 +54,7 @@ export function stored(world) {
       const answers = await eachNode(world.summary.members, 'messages', { channels: '10', largest: String(5 * namespacesShown) }, signal);
       if (!signal.aborted) show(answers);
     } catch {
-      return false; // no summary yet; the view says by itself when this one is lost
+      return false; // no summary yet; the view itself reports a lost connection
     }
   }, 5000);
   const summary = () => {
