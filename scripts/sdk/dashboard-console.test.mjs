@@ -63,7 +63,7 @@ before(async () => {
     rules: [{ id: 'state', source: 'channel.state', target: { url: `http://hooks:${webhookPassword}@127.0.0.1:${backend.address().port}/events` } }],
   }, (i) => ({
     node: { name: `node-${i}` },
-    admin: { access: [{ name: 'root', role: 'admin', token: adminToken }, { name: 'ops', role: 'operator', token: operatorToken }] },
+    admin: { anonymous: 'viewer', access: [{ name: 'root', role: 'admin', token: adminToken }, { name: 'ops', role: 'operator', token: operatorToken }] },
   }));
   browser = await launchChromium();
   page = await browser.context.newPage();
