@@ -62,6 +62,10 @@ func newProcesses(bin string, nodes []*process.Node, webhook string, delay, grac
 	if webhook != "" {
 		rules = fmt.Sprintf("  rules:\n  - {id: state, source: channel.state, target: {url: %q, format: innkeeper}}\n", webhook)
 	}
+	lossGrace := ""
+	if process.HasSetting(bin, "state_events.loss_grace") {
+		lossGrace = "loss_grace: 0s, "
+	}
 	ps := &processes{bin: bin}
 	for i, n := range nodes {
 		ps.procs = append(ps.procs, &proc{Node: n, index: i})
@@ -70,8 +74,8 @@ func newProcesses(bin string, nodes []*process.Node, webhook string, delay, grac
 - id: demo
   keys:
   - {key: %q, capability: {"[*]*": ["*"]}}
-%sstate_events: {vacated_delay: %s, loss_grace: 0s, restart_grace: %s}
-`, demoKey, rules, delay, grace))
+%sstate_events: {vacated_delay: %s, %srestart_grace: %s}
+`, demoKey, rules, delay, lossGrace, grace))
 }
 
 // start runs one process.

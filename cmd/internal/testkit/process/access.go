@@ -12,19 +12,26 @@ import (
 
 var anonymousSetting = regexp.MustCompile(`\banonymous: `)
 
-// closedByDefault caches the results of isClosedByDefault by program.
-var closedByDefault sync.Map
+// serveHelp caches the output of serve --help by program.
+var serveHelp sync.Map
+
+func helpOf(bin string) string {
+	help, known := serveHelp.Load(bin)
+	if !known {
+		text, _ := exec.Command(bin, "serve", "--help").Output() // starting the node reports a broken program
+		help = string(text)
+		serveHelp.Store(bin, help)
+	}
+	return help.(string)
+}
+
+// HasSetting reports whether a program, which may be an earlier release, knows a setting such as state_events.loss_grace.
+func HasSetting(bin, name string) bool { return strings.Contains(helpOf(bin), "--"+name) }
 
 // isClosedByDefault reports whether a program generates admin.token. Earlier releases are open by default, and refuse
 // admin.anonymous: admin.
 func isClosedByDefault(bin string) bool {
-	closed, known := closedByDefault.Load(bin)
-	if !known {
-		help, _ := exec.Command(bin, "serve", "--help").Output() // starting the node reports a broken program
-		closed = slices.Contains(strings.Fields(string(help)), "admin.token")
-		closedByDefault.Store(bin, closed)
-	}
-	return closed.(bool)
+	return slices.Contains(strings.Fields(helpOf(bin)), "admin.token")
 }
 
 // AccessFlags returns the flags of serve with which tests need no token on a loopback address, and none for reading on other addresses.
