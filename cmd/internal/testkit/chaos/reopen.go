@@ -76,7 +76,7 @@ func (u *upgrade) restartAll(ctx context.Context, s *stage) error {
 		return err
 	}
 	s.ps.bin = u.newer
-	return s.ps.startAll(ctx)
+	return s.ps.startAll(ctx, "--state_events.loss_grace=0s") // the files of releases before 0.7 cannot have it
 }
 
 // terminate stops nodes together with SIGTERM, and waits until they have exited.
