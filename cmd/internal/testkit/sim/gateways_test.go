@@ -226,7 +226,7 @@ func TestGatewayHTTPRoutes(t *testing.T) {
 		}{
 			{clientPort, "/events", Key, 200, "room:held"},
 			{clientPort, "/events", "demo.root:wrong", 401, ""},
-			{clientPort, "/events?limit=%zz;", Key, 200, "room:held"},
+			{clientPort, "/events?limit=%zz;", Key, 400, "the query is malformed"}, // it reaches the core node unchanged
 			{clientPort, "/occupied", Key, 200, "room:held"},
 			{clientPort, "/stats", Key, 200, "connections"},
 			{clientPort, "/channels?by=id", Key, 200, "room:held"},
