@@ -198,7 +198,8 @@ func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
 		}
 		st, _, err := e.state(number)
 		st.Keep = st.keep
-		if newest = s.HiddenUpTo(st.Usage); err != nil || st.Sent == (Serial{}) {
+		newest = s.HiddenUpTo(st.Usage)
+		if err != nil || st.Sent == (Serial{}) {
 			return err
 		}
 		iter, err := pebbleDB(e).NewIter(rangeBounds(Range{}, number))

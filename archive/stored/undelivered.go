@@ -85,7 +85,8 @@ func (m *Messages) RulePosition(c frame.Position, rule channel.RuleKey) (_ chann
 	nodes := m.readPeers(c.Hash)
 	for _, span := range m.catalog.spans(c.Hash, archive.Serial{}) {
 		node, unlocated := m.catalog.locate(span.source)
-		if err = cmp.Or(err, unlocated); node != "" && !slices.Contains(nodes, node) {
+		err = cmp.Or(err, unlocated)
+		if node != "" && !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -19,7 +19,8 @@ func (h *Host) DeliveredBy(part uint32, epoch uint64, app, name string, rule cha
 		return
 	}
 	p.locked(func() {
-		if owned = p.owns(epoch); owned {
+		owned = p.owns(epoch)
+		if owned {
 			p.term.routes.Load().sendCursor(app, name, ruleOffset(rule, position))
 		}
 	})

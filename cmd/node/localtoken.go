@@ -30,7 +30,8 @@ func (n *Node) localTokenFile() (string, error) {
 	dir := n.cfg.Node.DataDir
 	if !n.ownsDisk {
 		var err error
-		if dir, err = os.MkdirTemp(n.opts.RuntimeDir, "innkeeper-"); err != nil {
+		dir, err = os.MkdirTemp(n.opts.RuntimeDir, "innkeeper-")
+		if err != nil {
 			return "", err
 		}
 		n.tokenDir.Store(&dir)

@@ -268,7 +268,8 @@ func (a *Access) sessionFor(r *http.Request, token string) (cookie string, age t
 	now := a.Clock.Now()
 	for _, held := range r.CookiesNamed(sessionCookie) {
 		person, end, current := a.parseSession(held.Value, now)
-		if age = end.Sub(now); current && person == "" && age >= sessionReuse && isSignedWith(a.sessionKey(token), held.Value) {
+		age = end.Sub(now)
+		if current && person == "" && age >= sessionReuse && isSignedWith(a.sessionKey(token), held.Value) {
 			return held.Value, age
 		}
 	}

@@ -136,7 +136,8 @@ func (k *startKeeper) update(id string, change func(*startState)) startState {
 	before := k.apps[id]
 	after := before
 	change(&after)
-	if k.apps[id] = after; after == (startState{}) {
+	k.apps[id] = after
+	if after == (startState{}) {
 		delete(k.apps, id)
 	}
 	return before
@@ -163,7 +164,8 @@ func (k *startKeeper) run(ctx context.Context, id string) {
 		if !errors.Is(err, tables.ErrExists) {
 			k.engine.cfg.Logger.Debug("cannot record the start of a rule in the partition log; retrying", "app", id, "err", err)
 		}
-		if failures++; !runner.Sleep(ctx, min(health.Delay(failures, k.engine.cfg.Rand()), recordPauseMost)) {
+		failures++
+		if !runner.Sleep(ctx, min(health.Delay(failures, k.engine.cfg.Rand()), recordPauseMost)) {
 			return
 		}
 	}

@@ -53,7 +53,8 @@ func (t localTokens) repeat(r *http.Request, token string, node netip.AddrPort) 
 	again := r.Clone(r.Context())
 	again.Header.Set("Authorization", "Bearer "+token)
 	if r.GetBody != nil {
-		if again.Body, err = r.GetBody(); err != nil {
+		again.Body, err = r.GetBody()
+		if err != nil {
 			return nil, err
 		}
 	}

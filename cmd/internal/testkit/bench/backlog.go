@@ -121,7 +121,8 @@ func (b *backlog) sample(ctx context.Context, bin string, withRule bool, rate in
 		err = cmp.Or(err, <-bulk, pubs[1].AwaitAcks(ctx, 0))
 		published += int(d.Seconds()*timedRate) + int(d.Seconds()*float64(rate-timedRate))
 		for err == nil && withRule && delivered.Load() < int64(published) {
-			if err = sleep(ctx, 5*time.Millisecond); err != nil {
+			err = sleep(ctx, 5*time.Millisecond)
+			if err != nil {
 				err = fmt.Errorf("the rule has delivered %d of %d messages: %w", delivered.Load(), published, err)
 			}
 		}
