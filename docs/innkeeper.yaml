@@ -101,9 +101,10 @@ node:
   drain_timeout: 10s
   drain_spread: 3s
 
-  # Close each event stream after about this time. Clients that are still there resume it. 0s means no limit. By default, only /sse and
-  # /event-stream have a lifetime, of 30s, and only behind a proxy, which hides that a client has lost its network.
-  # stream_lifetime: 60s
+  # Close each event stream after about this time. Clients that are still there resume it. With 0s, only /sse and /event-stream
+  # have a lifetime, and only behind a proxy, which hides that a client has lost its network.
+  stream_lifetime: 0s
+  proxied_stream_lifetime: 30s
 
 # Apps are cluster-wide. Apply changes to all nodes with "innkeeper config apply FILE", or send SIGHUP to one node (docs/operate/operations.md).
 # The list may be empty if you create apps at run time with "innkeeper apps create".

@@ -66,9 +66,10 @@ type Config struct {
 	Now func() time.Time
 	// TrustedProxies is the list whose Handler and Headers the requests have passed, if any.
 	TrustedProxies forwarded.Trusted
-	// StreamLifetime is the longest time for which a stream stays open if its client cannot answer pings. 0 means no limit, and nil
-	// selects the default; see streamLifetime.
-	StreamLifetime *time.Duration
+	// StreamLifetime is the longest time for which a stream stays open if its client cannot answer pings. 0 means no limit.
+	StreamLifetime time.Duration
+	// ProxiedStreamLifetime replaces a StreamLifetime of 0 for resumable streams that come through a proxy.
+	ProxiedStreamLifetime time.Duration
 
 	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
 	QueueDelay func(ctx context.Context, node string) time.Duration

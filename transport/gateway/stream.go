@@ -54,23 +54,19 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	return nil
 }
 
-// proxiedStreamLifetime is the default lifetime behind a proxy. The loss grace counts from the start of a stream, so a lost client still
-// has at least 45 of its default 75 seconds.
-const proxiedStreamLifetime = 30 * time.Second
-
 // streamLifetime returns how long a stream may stay open, or 0 for no limit.
 func streamLifetime(cfg *Config, h *Handshake, r *http.Request) time.Duration {
 	answersPings := h.Ping.Timeout > 0
 	switch {
 	case answersPings || h.NoLifetime:
 		return 0
-	case cfg.StreamLifetime != nil:
-		return *cfg.StreamLifetime
+	case cfg.StreamLifetime > 0:
+		return cfg.StreamLifetime
 	case h.NoResume: // the client would miss the messages that are published while it reconnects
 		return 0
 	}
 	if _, proxied := cfg.TrustedProxies.Proxy(r, SocketOf(r.Context())); proxied {
-		return proxiedStreamLifetime
+		return cfg.ProxiedStreamLifetime
 	}
 	return 0
 }

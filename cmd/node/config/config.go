@@ -46,7 +46,8 @@ type Node struct {
 	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. Raising it also extends the wait for other nodes to copy messages that only this node has. With 0s, other nodes take over after it exits."`
 	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients, at an even rate."`
 	// For clients that cannot answer pings.
-	StreamLifetime *time.Duration `koanf:"stream_lifetime" help:"Close each event stream after about this time, so that only clients that are still there resume it. 0s means no limit. Default: 30s for requests to /sse and /event-stream that come through a proxy, and no limit for other streams." example:"60s"`
+	StreamLifetime        time.Duration `koanf:"stream_lifetime" help:"Close each event stream after about this time, so that only clients that are still there resume it. With 0s, only proxied_stream_lifetime applies."`
+	ProxiedStreamLifetime time.Duration `koanf:"proxied_stream_lifetime" help:"Lifetime of the requests to /sse and /event-stream that come through a proxy, if stream_lifetime is 0s. 0s means no limit."`
 	// What other nodes are told instead of the listen addresses; needed when those are 0.0.0.0.
 	ClusterAdvertise string `koanf:"cluster_advertise" help:"Address that other nodes use to reach cluster_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7900"`
 	GossipAdvertise  string `koanf:"gossip_advertise" help:"Address that other nodes use to reach gossip_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7910"`

@@ -33,6 +33,9 @@ func Default() Config {
 			BootstrapExpect: 1,
 			DrainTimeout:    10 * time.Second,
 			DrainSpread:     3 * time.Second,
+
+			// The loss grace counts from the start of a stream, so a lost client still has at least 45 of its 75 seconds.
+			ProxiedStreamLifetime: 30 * time.Second,
 		},
 		StateEvents: StateEvents{
 			VacatedDelay: 5 * time.Second, RestartGrace: 75 * time.Second, LossGrace: 75 * time.Second,

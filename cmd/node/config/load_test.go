@@ -56,6 +56,7 @@ node:
   drain_timeout: 11s
   drain_spread: 4s
   stream_lifetime: 45s
+  proxied_stream_lifetime: 20s
 apps:
 - id: demo
   account: acme
@@ -95,7 +96,7 @@ log: {level: debug, format: json}
 			Role: "core", DataDir: "./data/n1", Listen: "127.0.0.1:8081", AdminListen: "127.0.0.1:8091", ClusterListen: "127.0.0.1:7901",
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
-			DrainTimeout: 11 * time.Second, DrainSpread: 4 * time.Second, StreamLifetime: new(45 * time.Second),
+			DrainTimeout: 11 * time.Second, DrainSpread: 4 * time.Second, StreamLifetime: 45 * time.Second, ProxiedStreamLifetime: 20 * time.Second,
 			Zone: "eu-west-1a", Region: "eu-west-1",
 		},
 		Apps: []App{{

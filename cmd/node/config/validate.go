@@ -240,9 +240,8 @@ func (c checker) durations() {
 	if s.ReconnectGrace != nil {
 		c.delay("state_events.reconnect_grace", *s.ReconnectGrace)
 	}
-	if d := c.cfg.Node.StreamLifetime; d != nil && *d != 0 && (*d < time.Second || *d > 24*time.Hour) {
-		c.bad("node.stream_lifetime", "%v is out of range; it must be from 1s to 24h, or 0s for no limit", *d)
-	}
+	c.streamLifetime("node.stream_lifetime", c.cfg.Node.StreamLifetime)
+	c.streamLifetime("node.proxied_stream_lifetime", c.cfg.Node.ProxiedStreamLifetime)
 	c.delay("channels.idle_close", ch.IdleClose)
 	c.delay("channels.persist_wait", ch.PersistWait)
 	c.delay("channels.erase_delay", ch.EraseDelay)
@@ -272,6 +271,12 @@ func (c checker) durations() {
 		c.bad("state_events.retention_max_bytes", "%d is too small; it must be %d or more", s.RetentionMaxBytes, minRetentionBytes)
 	}
 	c.delay("state_events.retention_age", s.RetentionAge)
+}
+
+func (c checker) streamLifetime(key string, d time.Duration) {
+	if d != 0 && (d < time.Second || d > 24*time.Hour) {
+		c.bad(key, "%v is out of range; it must be from 1s to 24h, or 0s for no limit", d)
+	}
 }
 
 func (c checker) delay(key string, d time.Duration) {

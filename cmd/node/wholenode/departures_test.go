@@ -211,7 +211,7 @@ func TestPusherPagesMustAnswerPings(t *testing.T) {
 
 func TestStreamsEndAfterTheirLifetime(t *testing.T) {
 	const lifetime, renewalGrace = 20 * time.Second, 10 * time.Second
-	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = new(lifetime) }}, func(c *nodetest.Cluster) {
+	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = lifetime }}, func(c *nodetest.Cluster) {
 		app := c.App().CreateWithAllDialects()
 		events, began := watchEndings(app), time.Now()
 		lines := func(query string) *nodetest.Session {

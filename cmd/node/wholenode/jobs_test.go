@@ -438,7 +438,7 @@ func TestJobAdvancesOverSkippedMessages(t *testing.T) {
 
 // A renewal would attach all channels of the worker again.
 func TestJobStreamHasNoLifetime(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = new(time.Minute) }}, func(cluster *nodetest.Cluster) {
+	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = time.Minute }}, func(cluster *nodetest.Cluster) {
 		c := newChatApp(cluster.App(), "")
 		stream, err := c.Request("GET", c.URL("/jobs/stream"), "", "Authorization", "Bearer "+c.workerKey)
 		c.Must(err)

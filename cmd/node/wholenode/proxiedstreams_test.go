@@ -51,7 +51,7 @@ func TestProxiedStreamsHaveALifetimeByDefault(t *testing.T) {
 }
 
 func TestTheLifetimeOfProxiedStreamsCanBeTurnedOff(t *testing.T) {
-	options := nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = new(time.Duration(0)) }}
+	options := nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.ProxiedStreamLifetime = 0 }}
 	nodetest.Run(t, options, func(c *nodetest.Cluster) {
 		proxy, _ := from(c.App().CreateWithAllDialects(), "10.9.0.1", true)
 		_, err := proxy.MustOpen("ably/sse", nodetest.Ann, "private:room").Collect(2 * time.Minute)
