@@ -19,7 +19,7 @@ import (
 const (
 	PusherAppID  = "1"
 	PusherKey    = "pusher-key"
-	PusherSecret = "pusher-secret"
+	PusherSecret = "pusher-secret-0123456789"
 
 	tokenSecret = "centrifugo-token-secret-0123456789"
 	apiKey      = "centrifugo-api-key-0123456789"
