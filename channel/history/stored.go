@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -89,16 +90,23 @@ func isPiece(r *frame.Receipt, messages []frame.Message) bool {
 	return r != nil && r.Role == frame.RoleDraft && frame.Appends(messages)
 }
 
-// mayLackPieces reports whether the latest version of a draft is from another owner, or from before a restart. A crash may then have lost
-// acknowledged pieces, and the next one would leave a hole in the text.
-func (env *Env) mayLackPieces(draft string, latest *frame.Message) bool {
-	version := draft
+// mayLackPieces reports whether the latest version of a draft, or the one with the whole text that a piece extends, is from another owner
+// or from before a restart. A crash may then have lost acknowledged pieces and their IDs. The next piece would leave a hole in the text, and
+// a delayed copy of a lost one would repeat a part of it.
+func (env *Env) mayLackPieces(piece *frame.Edit, latest *frame.Message) bool {
+	version := piece.Serial
 	if latest.Edit != nil {
 		version = latest.Edit.Version
 	}
-	publish, _, _ := serial.SplitMessage(version)
+	last, _, _ := serial.SplitMessage(version)
+	base, _, _ := serial.SplitMessage(cmp.Or(piece.Version, version))
+	return env.readableDisk() != nil && (!env.hasAssigned(last) || !env.hasAssigned(base))
+}
+
+// hasAssigned reports whether the serial of a publish is from this process.
+func (env *Env) hasAssigned(publish string) bool {
 	_, series, _ := strings.Cut(publish, "@")
-	return env.readableDisk() != nil && series != env.Series
+	return series == env.Series
 }
 
 // excludeAll is the Exclude of a placeholder. It gives the frame an extension, by which frame.IsMarker recognizes that there is no message.

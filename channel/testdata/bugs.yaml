@@ -65,8 +65,8 @@
   says: 'G15: the replies are'
 - name: a piece follows those that a crash has lost
   file: history/stored.go
-  old: 'env.readableDisk() != nil && series != env.Series'
-  new: 'series == ""'
+  old: 'return series == env.Series'
+  new: 'return series != ""'
   run: TestCancelledReplyHasNoHoleAfterACrash/1_nodes
   in: ./cmd/node/wholenode
   says: 'G15: the replies are'

@@ -1938,7 +1938,7 @@ paths:
                           after: {type: string, description: The last acknowledged serial.}
                           question: {type: string}
                           attempts: {type: integer}
-                          draft: {type: string}
+                          draft: {type: string, description: Opaque; return it unchanged.}
                           replaces: {type: string, description: The lost message that the draft replaces.}
                           origin: {type: string, description: 'That of the question, so that erasing it also erases this write.'}
                       name: {type: string}

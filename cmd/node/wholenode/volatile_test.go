@@ -9,13 +9,17 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
+	"innkeeper/raftstore"
 )
 
 func (c *chatApp) typeFor(n int) {
@@ -102,14 +106,18 @@ func TestReplyIsWholeAlthoughPiecesWereLost(t *testing.T) {
 	}
 }
 
-// pieceRecorder keeps a copy of each request that has a piece of a reply.
+// pieceRecorder keeps a copy of each request that has a piece of a reply. Its worker is cut off once it has sent the complete reply.
 type pieceRecorder struct {
 	http.RoundTripper
+	cutOff atomic.Bool
 	mu     sync.Mutex
 	copies []*http.Request
 }
 
 func (p *pieceRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	if p.cutOff.Load() {
+		return nil, errInjected
+	}
 	if strings.HasSuffix(r.URL.Path, "/jobs/write") {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
@@ -117,6 +125,9 @@ func (p *pieceRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r = r.Clone(r.Context())
 		r.Body = io.NopCloser(bytes.NewReader(body))
+		if bytes.Contains(body, []byte(`"op":"reply"`)) {
+			defer p.cutOff.Store(true)
+		}
 		if bytes.Contains(body, []byte(`"append"`)) {
 			late := r.Clone(context.Background())
 			late.Body = io.NopCloser(bytes.NewReader(body))
@@ -135,56 +146,116 @@ func (p *pieceRecorder) take() (copies []*http.Request) {
 	return copies
 }
 
+// resend delivers delayed copies of requests.
+func (c *chatApp) resend(copies []*http.Request) {
+	if len(copies) == 0 {
+		c.Fatalf("the worker has sent no piece")
+	}
+	for _, r := range copies {
+		response, err := c.HTTP.Transport.RoundTrip(r)
+		c.Must(err)
+		_, err = io.Copy(io.Discard, response.Body)
+		c.Must(errors.Join(err, response.Body.Close()))
+	}
+}
+
+// dictation is a streamed reply whose words the test supplies.
+type dictation struct {
+	pieces pieceRecorder
+	words  chan string
+	text   string
+}
+
+// dictate starts a worker, and asks it a question. The reply is complete when words is closed.
+func (c *chatApp) dictate() (_ *dictation, stop func()) {
+	d := &dictation{pieces: pieceRecorder{RoundTripper: c.HTTP.Transport}, words: make(chan string)}
+	worker := backend.WorkConfig{HTTPClient: &http.Client{Transport: &d.pieces}}
+	stop = c.answer(backend.AnswerConfig{Worker: worker}, func(m *backend.Message) (any, error) {
+		return iter.Seq2[string, error](func(yield func(string, error) bool) {
+			for more := true; more; {
+				select {
+				case word, open := <-d.words:
+					more = open && yield(word, nil)
+				case <-m.Context().Done():
+					more = false
+				}
+			}
+		}), nil
+	})
+	time.Sleep(nodetest.Spread)
+	c.ask("why")
+	return d, stop
+}
+
+// say returns copies of the requests that have appended the words.
+func (d *dictation) say(words int) []*http.Request {
+	for range words {
+		word := fmt.Sprint(len(d.text), " ")
+		d.words <- word
+		d.text += word
+		time.Sleep(50 * time.Millisecond)
+	}
+	return d.pieces.take()
+}
+
 func TestCancelledReplyHasNoHoleAfterACrash(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			nodetest.Run(t, nodetest.Options{Nodes: nodes}, func(cluster *nodetest.Cluster) {
 				c := newChatApp(cluster.App(), "")
-				words := make(chan string)
-				pieces := &pieceRecorder{RoundTripper: c.HTTP.Transport}
-				worker := backend.WorkConfig{HTTPClient: &http.Client{Transport: pieces}}
-				defer c.answer(backend.AnswerConfig{Worker: worker}, func(m *backend.Message) (any, error) {
-					return iter.Seq2[string, error](func(yield func(string, error) bool) {
-						for more := true; more; {
-							select {
-							case word := <-words:
-								more = yield(word, nil)
-							case <-m.Context().Done():
-								return
-							}
-						}
-					}), nil
-				})()
-				time.Sleep(nodetest.Spread)
-				c.ask("why")
-				var text string
-				say := func(n int) {
-					for range n {
-						word := fmt.Sprint(len(text), " ")
-						words <- word
-						text += word
-						time.Sleep(50 * time.Millisecond)
-					}
-				}
-				say(10)
-				pieces.take()
+				d, stop := c.dictate()
+				defer stop()
+				lost := d.say(5)
 				cutPowerAndStart(cluster)
-				say(10)
-				c.expectReplies("streaming: " + text)
-				late := pieces.take() // the first was refused, and is part of the whole text that the worker has sent since
-				if len(late) == 0 {
-					c.Fatalf("the worker has sent no piece after the crash")
-				}
-				for _, r := range late {
-					response, err := c.HTTP.Transport.RoundTrip(r)
-					c.Must(err)
-					_, err = io.Copy(io.Discard, response.Body)
-					c.Must(errors.Join(err, response.Body.Close()))
-				}
-				c.expectReplies("streaming: " + text)
+				d.say(5)
+				c.expectReplies("streaming: " + d.text)
+				lost = append(lost, d.say(5)...) // these extend the whole text that the worker has sent after the first crash
+				cutPowerAndStart(cluster)
+				late := d.say(5)
+				c.expectReplies("streaming: " + d.text)
+				c.resend(slices.Concat(lost, late, d.pieces.take()))
+				c.expectReplies("streaming: " + d.text)
 				c.send(chatChannel, "cancel", "")
-				c.expectReplies("cancelled: " + text)
+				c.expectReplies("cancelled: " + d.text)
 			})
 		})
 	}
+}
+
+// While a node of the previous release is a member, pieces do not say which text they extend.
+func TestRefusedPieceIsDroppedDuringAnUpgrade(t *testing.T) {
+	tune := func(_ int, o *node.Options) { o.Level = raftstore.LevelOldest }
+	nodetest.Run(t, nodetest.Options{Tune: tune}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"persist":"1h"`)
+		d, stop := c.dictate()
+		defer stop()
+		d.say(5)
+		cutPowerAndStart(cluster)
+		late := d.say(5) // the first is refused, and becomes part of the whole text
+		c.expectReplies("streaming: " + d.text)
+		c.resend(append(late, d.pieces.take()...))
+		c.expectReplies("streaming: " + d.text)
+	})
+}
+
+// The piece has the position from before the reply, from which the next job would answer the question again.
+func TestLostPieceDoesNotReopenAReply(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		d, stop := c.dictate()
+		defer stop()
+		lost := d.say(5)
+		cutPowerAndStart(cluster)
+		close(d.words)
+		c.expectReplies("complete: " + d.text)
+		c.resend(lost)
+		defer c.answer(backend.AnswerConfig{}, func(*backend.Message) (any, error) { return "again", nil })()
+		time.Sleep(time.Minute)
+		stream, err := c.CentrifugoAPI("history", `{"channel":"`+chatChannel+`","limit":-1}`)
+		c.Must(err)
+		if n := strings.Count(stream, `"status":"complete"`); n != 1 {
+			c.Fatalf("G15: the stream has %d replies: %s", n, stream)
+		}
+		c.expectReplies("complete: " + d.text)
+	})
 }

@@ -74,7 +74,7 @@ type position struct {
 	After    string `json:"after,omitempty"` // can also be the floor, in Unix milliseconds
 	Question string `json:"question,omitempty"`
 	Attempts int32  `json:"attempts,omitempty"`
-	Draft    string `json:"draft,omitempty"`
+	Draft    string `json:"draft,omitempty"` // for workers, it is followed by baseSeparator and write.base
 
 	Origin frame.Origin `json:"origin,omitempty"` // of Question; opPublish uses only these two
 
@@ -92,7 +92,13 @@ type write struct {
 
 	content
 	Messages []content `json:"messages"` // only for opPublishMany
+
+	// base is the version of the draft that opBegin has last written. Owners refuse a piece whose base is from before a restart, because
+	// the crash may have lost its ID. It travels in position.Draft, since workers return only the fields that they know.
+	base string
 }
+
+const baseSeparator = " "
 
 // content is the part of a message that the handler supplies.
 type content struct {
