@@ -230,7 +230,7 @@ type Read struct {
 	serials []string // of messages that a publish changes
 
 	upTo   serial.Stamp // later publishes are not visible yet
-	from   serial.Stamp // with serials: the oldest publish in memory
+	from   serial.Stamp // with serials: the oldest publish in memory; for a receipt: the latest one in memory
 	keep   Persist      // with history
 	oldest serial.Stamp // with history: earlier publishes may have been removed for their age
 	nowMs  int64        // with history
@@ -243,7 +243,7 @@ func (r *Read) Request() (*frame.History, *frame.Lookup) { return r.history, r.l
 func (r *Read) Run(archive Source, c frame.Position) (*Page, error) {
 	switch {
 	case r.history != nil && r.history.ReceiptOf != "":
-		return readReceipt(archive, c, r.history, r.upTo)
+		return readReceipt(archive, c, r.history, r.from, r.upTo)
 	case r.history != nil:
 		return readHistory(archive, c, r)
 	case r.lookup != nil:

@@ -10,12 +10,16 @@ import (
 
 // Publishes expire oldest first, so a receipt is retained for at least as long as the messages that it acknowledges.
 
-// findReceipt answers a query with History.ReceiptOf. Memory has the newest publishes, so the disk is read only if it has no receipt.
+// findReceipt answers a query with History.ReceiptOf. The disk is read unless memory is certain to have the latest receipt.
 func (l *Log) findReceipt(env *Env, q *frame.History, page *Page) (*frame.HistoryResult, *Read) {
 	after := serial.Parse(q.After)
 	found := l.buf.latestReceipt(q.ReceiptOf, after)
-	if disk := env.Disk; disk != nil && page == nil && (found == nil || found.stamp.Less(disk.Recovered)) {
-		return nil, l.readHistory(env, q)
+	if env.Disk != nil && page == nil && env.mayLackReceipt(found) {
+		read := l.readHistory(env, q)
+		if found != nil {
+			read.from = found.stamp // older publishes may be on a node that is down
+		}
+		return nil, read
 	}
 	if page != nil {
 		if stored := page.buf.latestReceipt(q.ReceiptOf, after); stored != nil && (found == nil || found.stamp.Less(stored.stamp)) {
@@ -27,6 +31,12 @@ func (l *Log) findReceipt(env *Env, q *frame.History, page *Page) (*frame.Histor
 		r.Deliveries = []*frame.Delivery{found.kept.Light()}
 	}
 	return r, nil
+}
+
+// mayLackReceipt reports whether a disk may have a later receipt than the latest in memory, which may be nil. After a restart, memory is
+// filled without waiting for the disks of other nodes.
+func (env *Env) mayLackReceipt(latest *entry) bool {
+	return latest == nil || latest.stamp.Less(env.Disk.Recovered) || env.readableDisk() != nil && !env.hasAssigned(latest.kept.Serial)
 }
 
 // latestReceipt returns the newest visible entry after a stamp that has the position of a group, or nil. b may be nil.
@@ -43,10 +53,10 @@ func (b *buffer) latestReceipt(group string, after serial.Stamp) *entry {
 	return nil
 }
 
-// readReceipt reads a page with only the newest publish that has the position of a group.
-func readReceipt(archive Source, c frame.Position, q *frame.History, upTo serial.Stamp) (*Page, error) {
+// readReceipt reads a page with only the newest publish after a stamp that has the position of a group.
+func readReceipt(archive Source, c frame.Position, q *frame.History, after, upTo serial.Stamp) (*Page, error) {
 	r := newReader(archive, c, upTo)
-	span := StoredRange{After: serial.Parse(q.After), Until: upTo, Backwards: true, Complete: true}
+	span := StoredRange{After: serial.Max(serial.Parse(q.After), after), Until: upTo, Backwards: true, Complete: true}
 	err := archive.Read(c, span, func(at serial.Stamp, data []byte) bool {
 		receipt, _ := frame.StoredReceipt(data)
 		if header := (frame.Delivery{Receipt: receipt}); !header.HasPositionOf(q.ReceiptOf) {

@@ -30,10 +30,10 @@ func (l *Log) StreamNeedsDisk(env *Env) bool {
 var errCoverageChanged = errors.New("a node with stored messages came or went during the read")
 
 // ReadStream reads the latest epoch backwards, as far as its messages and idempotency keys are still needed. completeSince is
-// Archive.CompleteSince of the channel's partition.
-func ReadStream(archive Source, c frame.Position, completeSince func() serial.Stamp, of *Config, unixMs int64) (*StoredStream, error) {
+// Archive.CompleteSince of the channel's partition, and before is its result from before ReadRecent. Both reads must cover the same disks,
+// or the stream could continue without a publish that only one of them has.
+func ReadStream(archive Source, c frame.Position, before serial.Stamp, completeSince func() serial.Stamp, of *Config, unixMs int64) (*StoredStream, error) {
 	r, stored, bytes := newReader(archive, c, serial.Stamp{}), &StoredStream{}, 0
-	before := completeSince()
 	span := StoredRange{After: serial.Point(unixMs - of.epochLifetime().Milliseconds()), Backwards: true, Complete: true}
 	retries := map[retryKey]bool{}
 	err := archive.Read(c, span, func(at serial.Stamp, data []byte) bool {

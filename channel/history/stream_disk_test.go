@@ -30,7 +30,7 @@ func TestRetriedPublishIsNoOffsetConflict(t *testing.T) {
 			}
 			disk = append(disk, Encode(d))
 		}
-		stored, err := ReadStream(disk, frame.Position{}, func() serial.Stamp { return serial.Point(now - 1) }, &Config{}, now)
+		stored, err := ReadStream(disk, frame.Position{}, serial.Point(now-1), func() serial.Stamp { return serial.Point(now - 1) }, &Config{}, now)
 		top := tc.offsets[len(tc.offsets)-1]
 		if err != nil || stored.conflict != tc.conflict || !tc.conflict && len(stored.records) != int(top) {
 			t.Errorf("%s at %v: %d records, conflict %v, error %v", tc.ids, tc.offsets, len(stored.records), stored.conflict, err)

@@ -162,24 +162,7 @@ func (a *activation) admit(now channel.Moment, batch []channel.Input) (ready []c
 		return nil, false
 	case d.cold:
 		d.busy = true
-		known := now.UnixMs - a.state.Profile().IDRetention().Milliseconds()
-		p, settings, needsStream := a.term.partition, a.state.Profile().HistoryConfig(), a.state.StreamNeedsDisk(now)
-		completeSince := func() channel.Stamp { return host.cfg.Archive.CompleteSince(p.of.began, p.id) }
-		var read func()
-		read = func() {
-			list, err := inTurn(&host.readers, func() ([]*frame.Delivery, error) { return history.ReadRecent(host.cfg.Archive, a.position(), known) })
-			if settings.Persist.UntilSent && needsOperator(err) {
-				list, err = nil, nil // clients do not depend on the disk of such a channel
-			}
-			var stream *history.StoredStream
-			if err == nil && needsStream {
-				stream, err = inTurn(&host.readers, func() (*history.StoredStream, error) {
-					return history.ReadStream(host.cfg.Archive, a.position(), completeSince, &settings, now.UnixMs)
-				})
-			}
-			a.found(err, func() { d.cold, d.loaded, d.recent, d.stream = false, true, list, stream }, read)
-		}
-		host.readers.run(read)
+		a.readCold(now)
 		return nil, false
 	case d.loaded, a.state.Profile().Persist != (channel.Persist{}) && !a.state.History().Joined(history.DiskStream):
 		a.Offer(channel.Input{}, actor.NoLimit) // the queued inputs follow after withDisk has run

@@ -39,3 +39,10 @@
   run: TestRuleContinuesFromAPositionThatIsNoPublish
   in: ./channel/history
   says: 'for a rule: true'
+- name: a job continues from a receipt in memory while a disk is missing
+  file: receipts.go
+  old: '!env.hasAssigned(latest.kept.Serial)'
+  new: 'false'
+  run: TestPositionWaitsForALateDisk
+  in: ./channel/host
+  says: the position is not after the second question

@@ -103,3 +103,9 @@
   run: TestBacklogUnderFaults/^[12]$
   in: ./cmd/node/wholenode
   says: 'G4: '
+- name: a stream is read from more disks than the recent publishes
+  file: coldread.go
+  old: 'if err != nil || !needsStream {'
+  new: 'if before = completeSince(); err != nil || !needsStream {'
+  run: TestDiskReturnsBetweenTheReadsOfAChannel
+  says: the retry has the serial
