@@ -247,14 +247,14 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 		_, _ = c.leader()
 		rng := rand.New(rand.NewPCG(1, 2))
 		var hookMu sync.Mutex
-		c.net.onForward = func(string, bool) error {
+		c.net.setOnForward(func(string, bool) error {
 			hookMu.Lock()
 			defer hookMu.Unlock()
 			if rng.IntN(10) == 0 {
 				return errors.New("lost")
 			}
 			return nil
-		}
+		})
 		confirmed := map[string]int{}
 		for round := range 12 {
 			owner := slices.Sorted(maps.Keys(c.stores))[round%len(c.stores)]
@@ -351,7 +351,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		if leader == owner {
 			owner = "n2"
 		}
-		c.net.onForward = func(string, bool) error { return errors.New("link is down") }
+		c.net.setOnForward(func(string, bool) error { return errors.New("link is down") })
 		outcome := make(chan error, 1)
 		epoch := c.stores[owner].View().Table.Slots[0].Epoch
 		name := nameIn(0)

@@ -54,6 +54,13 @@ func (n *testNet) dialer(from string) func(context.Context, string) (net.Conn, e
 	}
 }
 
+// setOnForward takes the lock, because stores forward writes of their own in the background.
+func (n *testNet) setOnForward(hook func(leader string, answered bool) error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.onForward = hook
+}
+
 // Forward is a Forwarder for every node of the net.
 func (n *testNet) Forward(ctx context.Context, leader string, payload []byte) ([]byte, error) {
 	n.mu.Lock()

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,14 +45,13 @@ func TestTablesAnyNodeWrites(t *testing.T) {
 		}
 
 		// The answer to a write gets lost, so it is sent again; then the leader dies in the middle of one.
-		lost := false
-		c.net.onForward = func(_ string, answered bool) error {
-			if answered && !lost {
-				lost = true
+		var lost atomic.Bool
+		c.net.setOnForward(func(_ string, answered bool) error {
+			if answered && !lost.Swap(true) {
 				return errors.New("answer lost")
 			}
 			return nil
-		}
+		})
 		var follower *Store
 		for id, s := range c.stores {
 			if id != leader {
@@ -59,8 +59,8 @@ func TestTablesAnyNodeWrites(t *testing.T) {
 			}
 		}
 		once := Put{NoWait: true, Table: "nonces", Key: "nonce", Value: []byte("mine"), IfAbsent: true, ExpireMs: time.Now().Add(time.Minute).UnixMilli()}
-		if _, err := follower.Tables().Put(ctx, once); err != nil || !lost {
-			t.Errorf("put whose answer was lost: %v, lost %v", err, lost)
+		if _, err := follower.Tables().Put(ctx, once); err != nil || !lost.Load() {
+			t.Errorf("put whose answer was lost: %v, lost %v", err, lost.Load())
 		}
 		c.kill(leader)
 		if _, err := follower.Tables().Delete(ctx, "t", "n0"); err != nil {
