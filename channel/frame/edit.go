@@ -17,7 +17,7 @@ const (
 
 // Edit is what a message has that does more than to come into being: it changes or annotates one that was published
 // before, or it is one that was changed. In a Publish only what the publisher chooses is set: Action, Serial, By,
-// Description, Metadata, Split, Type and Count. In a piece of a job's reply, Version is the one whose whole text it extends.
+// Description, Metadata, Split, Type and Count.
 type Edit struct {
 	Action Action
 	Serial string // of the message changed or annotated

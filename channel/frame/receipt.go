@@ -1,5 +1,7 @@
 package frame
 
+import "strings"
+
 // Receipt accompanies every write of a job. It holds the position of the job's worker group in the channel, so a reply and the
 // acknowledgment of its question are one publish (guarantee G15). The latest receipt with a position is the group's complete state. A
 // receipt is immutable, and has no message data.
@@ -12,8 +14,18 @@ type Receipt struct {
 	Question string // the serial of the message that Attempts and Draft belong to
 	Attempts int32
 	Fence    uint64 // the fencing token of the job that has recorded Attempts
-	Draft    string // the serial of an unfinished reply; empty in the publish that creates it
+	Draft    string // an unfinished reply, see SplitDraft; empty in the publish that creates it
 }
+
+// SplitDraft returns the serial of an unfinished reply, and its base: the serial of the publish with the whole text that its pieces extend.
+// There is no base below feature level 11. Both are in one string, because workers return only the fields of a position that they know.
+func SplitDraft(draft string) (message, base string) {
+	message, base, _ = strings.Cut(draft, " ")
+	return message, base
+}
+
+// JoinDraft is the inverse of SplitDraft.
+func JoinDraft(message, base string) string { return message + " " + base }
 
 // ReceiptRole is what a job's write does. The numbers are stored.
 type ReceiptRole uint8

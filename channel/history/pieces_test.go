@@ -10,6 +10,7 @@ import (
 func TestPieceAfterARestartNeedsTheWholeText(t *testing.T) {
 	receipt := &frame.Receipt{Group: "agents", Role: frame.RoleDraft}
 	draft := &frame.Delivery{Serial: serial.At(1000, 0).Format("first"), Messages: []frame.Message{text("a", nil)}, Receipt: receipt}
+	piece := &frame.Receipt{Group: "agents", Role: frame.RoleDraft, Draft: serial.OfMessage(draft.Serial, 0)}
 	log := Log{buf: bufferOf([]*frame.Delivery{draft}, 0)}
 	for _, c := range []struct {
 		series string
@@ -21,7 +22,7 @@ func TestPieceAfterARestartNeedsTheWholeText(t *testing.T) {
 		{"second", frame.MessageUpdate, frame.Accepted},
 	} {
 		edit := &frame.Edit{Action: c.action, Serial: serial.OfMessage(draft.Serial, 0)}
-		p := &frame.Publish{Messages: []frame.Message{text("b", edit)}, Receipt: receipt}
+		p := &frame.Publish{Messages: []frame.Message{text("b", edit)}, Receipt: piece}
 		if got := log.CheckEdits(&Env{Config: Config{Series: c.series}, Disk: &Disk{}}, p); got != c.want {
 			t.Errorf("action %v in the series %s: got %v, want %v", c.action, c.series, got, c.want)
 		}

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -73,14 +72,15 @@ func Encode(d *frame.Delivery) Stored {
 }
 
 // IsVolatile reports whether a publish may be acknowledged before it is durable. That holds for an ephemeral publish unless it has an
-// idempotency key, and for a piece of a streamed reply unless a rule has to deliver it. Neither has an offset. A piece repeats the position
-// that its draft has recorded, and the reply ends with a durable update that has its whole text.
+// idempotency key, and for a piece of a streamed reply that has a base, unless a rule has to deliver it. Neither has an offset. A piece
+// repeats the position that its draft has recorded, and the reply ends with a durable update that has its whole text.
 func IsVolatile(d *frame.Delivery, forRules bool) bool {
 	switch {
 	case d.Mark != nil:
 		return false
 	case d.Receipt != nil:
-		return isPiece(d.Receipt, d.Messages) && !forRules
+		_, base := frame.SplitDraft(d.Receipt.Draft)
+		return isPiece(d.Receipt, d.Messages) && base != "" && !forRules
 	}
 	return d.Exclude == excludeAll && d.IsEmpty()
 }
@@ -90,17 +90,16 @@ func isPiece(r *frame.Receipt, messages []frame.Message) bool {
 	return r != nil && r.Role == frame.RoleDraft && frame.Appends(messages)
 }
 
-// mayLackPieces reports whether the latest version of a draft, or the one with the whole text that a piece extends, is from another owner
-// or from before a restart. A crash may then have lost acknowledged pieces and their IDs. The next piece would leave a hole in the text, and
-// a delayed copy of a lost one would repeat a part of it.
-func (env *Env) mayLackPieces(piece *frame.Edit, latest *frame.Message) bool {
-	version := piece.Serial
+// mayLackPieces reports whether the latest version of a draft, or the base of a piece, is from another owner or from before a restart. A
+// crash may then have lost acknowledged pieces and their IDs. The next piece would leave a hole in the text, and a delayed copy of a lost one
+// would repeat a part of it.
+func (env *Env) mayLackPieces(piece *frame.Receipt, latest *frame.Message) bool {
+	version, base := frame.SplitDraft(piece.Draft)
 	if latest.Edit != nil {
 		version = latest.Edit.Version
 	}
 	last, _, _ := serial.SplitMessage(version)
-	base, _, _ := serial.SplitMessage(cmp.Or(piece.Version, version))
-	return env.readableDisk() != nil && (!env.hasAssigned(last) || !env.hasAssigned(base))
+	return env.readableDisk() != nil && (!env.hasAssigned(last) || base != "" && !env.hasAssigned(base))
 }
 
 // hasAssigned reports whether the serial of a publish is from this process.

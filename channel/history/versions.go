@@ -178,7 +178,7 @@ func (l *Log) CheckEdits(env *Env, p *frame.Publish) frame.Refusal {
 			continue
 		}
 		was := e.newest(index)
-		if isPiece(p.Receipt, p.Messages) && env.mayLackPieces(m.Edit, was) {
+		if isPiece(p.Receipt, p.Messages) && env.mayLackPieces(p.Receipt, was) {
 			return frame.NotFound // the job then sends the whole text
 		}
 		if p.OwnOnly && (was.ClientID == "" || was.ClientID != m.Edit.By) {

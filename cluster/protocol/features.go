@@ -31,7 +31,8 @@ var (
 // JoinedPublishes lets a job publish several messages in one write. Earlier nodes select them for other groups by the first one's name.
 var JoinedPublishes = Feature{"joined publishes of jobs", Level11}
 
-// DraftBases lets a job's position say which whole text its pieces extend. Earlier nodes would not find the draft of such a position.
+// DraftBases lets a job's position say which whole text its pieces extend, so that they need no sync. Earlier nodes would not find
+// the draft of such a position.
 var DraftBases = Feature{"the bases of drafts", Level11}
 
 var conflation = Feature{"conflation", Level11}

@@ -46,3 +46,17 @@
   run: TestPositionWaitsForALateDisk
   in: ./channel/host
   says: the position is not after the second question
+- name: an owner ignores the base of a piece
+  file: stored.go
+  old: ' || base != "" && !env.hasAssigned(base))'
+  new: ' || base == "never")'
+  run: TestLostPieceDoesNotReopenAReply/level_11
+  in: ./cmd/node/wholenode
+  says: 'G15: the stream has 2 replies'
+- name: a piece without a base is not synced
+  file: stored.go
+  old: 'base != "" && !forRules'
+  new: 'base != "never" && !forRules'
+  run: TestLostPieceDoesNotReopenAReply/level_10
+  in: ./cmd/node/wholenode
+  says: 'G15: the stream has 2 replies'

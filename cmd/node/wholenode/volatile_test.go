@@ -3,6 +3,7 @@ package wholenode
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/frame"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
@@ -222,7 +224,7 @@ func TestCancelledReplyHasNoHoleAfterACrash(t *testing.T) {
 	}
 }
 
-// While a node of the previous release is a member, pieces do not say which text they extend.
+// Below level 11, pieces do not say which text they extend.
 func TestRefusedPieceIsDroppedDuringAnUpgrade(t *testing.T) {
 	tune := func(_ int, o *node.Options) { o.Level = raftstore.LevelOldest }
 	nodetest.Run(t, nodetest.Options{Tune: tune}, func(cluster *nodetest.Cluster) {
@@ -240,22 +242,46 @@ func TestRefusedPieceIsDroppedDuringAnUpgrade(t *testing.T) {
 
 // The piece has the position from before the reply, from which the next job would answer the question again.
 func TestLostPieceDoesNotReopenAReply(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
+	for _, level := range []raftstore.Level{raftstore.LevelOldest, raftstore.LevelNewest} {
+		t.Run(fmt.Sprintf("level %d", level), func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Tune: func(_ int, o *node.Options) { o.Level = level }}, func(cluster *nodetest.Cluster) {
+				c := newChatApp(cluster.App(), `,"persist":"1h"`)
+				d, stop := c.dictate()
+				defer stop()
+				lost := d.say(5)
+				cutPowerAndStart(cluster)
+				close(d.words)
+				c.expectReplies("complete: " + d.text)
+				c.resend(lost)
+				defer c.answer(backend.AnswerConfig{}, func(*backend.Message) (any, error) { return "again", nil })()
+				time.Sleep(time.Minute)
+				stream, err := c.CentrifugoAPI("history", `{"channel":"`+chatChannel+`","limit":-1}`)
+				c.Must(err)
+				if n := strings.Count(stream, `"status":"complete"`); n != 1 {
+					c.Fatalf("G15: the stream has %d replies: %s", n, stream)
+				}
+				c.expectReplies("complete: " + d.text)
+			})
+		})
+	}
+}
+
+// A node that is rolled back would not find a draft that has a base.
+func TestDraftHasNoBaseWhileARollbackIsPossible(t *testing.T) {
+	level := raftstore.LevelOldest
+	nodetest.Run(t, nodetest.Options{Tune: func(_ int, o *node.Options) { o.Level = level }}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"persist":"1h"`)
+		level = raftstore.LevelNewest
+		c.Must(cluster.Nodes[0].Stop())
+		cluster.Start()
 		d, stop := c.dictate()
 		defer stop()
-		lost := d.say(5)
-		cutPowerAndStart(cluster)
-		close(d.words)
-		c.expectReplies("complete: " + d.text)
-		c.resend(lost)
-		defer c.answer(backend.AnswerConfig{}, func(*backend.Message) (any, error) { return "again", nil })()
-		time.Sleep(time.Minute)
-		stream, err := c.CentrifugoAPI("history", `{"channel":"`+chatChannel+`","limit":-1}`)
-		c.Must(err)
-		if n := strings.Count(stream, `"status":"complete"`); n != 1 {
-			c.Fatalf("G15: the stream has %d replies: %s", n, stream)
+		var batch struct {
+			Writes []struct{ Position struct{ Draft string } }
 		}
-		c.expectReplies("complete: " + d.text)
+		c.Must(json.NewDecoder(d.say(3)[0].Body).Decode(&batch))
+		if message, base := frame.SplitDraft(batch.Writes[0].Position.Draft); message == "" || base != "" {
+			c.Fatalf("the draft %q has the base %q", message, base)
+		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"innkeeper/channel/frame"
@@ -99,7 +98,6 @@ func (a *API) perform(ctx context.Context, worker *auth.Identity, w write) (resu
 	if err := w.validate(); err != nil {
 		return result{}, err
 	}
-	w.Position.Draft, w.base, _ = strings.Cut(w.Position.Draft, baseSeparator)
 	id, err := a.authenticateJob(worker, w.Token)
 	if err != nil {
 		return result{}, err
@@ -140,7 +138,7 @@ func (a *API) perform(ctx context.Context, worker *auth.Identity, w write) (resu
 }
 
 // giveUpPiece asks the worker for the whole text, which only it has. An empty publish first takes the piece's ID. Otherwise a delayed copy
-// of a piece without a base could be appended to the whole text, which already includes it.
+// of the piece could be appended to the whole text, if it has no base or the channel returns to its previous owner.
 func (a *API) giveUpPiece(ctx context.Context, id *auth.Identity, w write) (result, *errcode.Error) {
 	if _, err := a.publish(ctx, id, &write{Op: opOpen, ID: w.ID}); err != nil {
 		return result{}, err
@@ -178,9 +176,6 @@ func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (positio
 			return position{}, err
 		}
 	}
-	if w.Op == opAppend && len(p.Messages) > 0 {
-		p.Messages[0].Edit.Version = w.base
-	}
 	if w.isNotice() {
 		ctx = gateway.WithoutMonthlyQuota(ctx)
 		p.MaxBytes = 0 // a draft must be closed even if it has reached messageSize
@@ -195,11 +190,9 @@ func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (positio
 	next := positionAfter(p.Receipt, published.Serial)
 	if next.Draft != "" {
 		next.Replaces = w.Position.Replaces
-		if w.Op == opBegin && a.Gate.Check(protocol.DraftBases).Usable() {
-			next.Draft += baseSeparator + serial.OfMessage(published.Serial, 0)
-		} else if w.Op != opBegin && w.base != "" {
-			next.Draft += baseSeparator + w.base
-		}
+	}
+	if w.Op == opBegin && a.Gate.Active(protocol.DraftBases) {
+		next.Draft = frame.JoinDraft(next.draftSerial(), published.Serial)
 	}
 	return next, nil
 }

@@ -74,7 +74,7 @@ type position struct {
 	After    string `json:"after,omitempty"` // can also be the floor, in Unix milliseconds
 	Question string `json:"question,omitempty"`
 	Attempts int32  `json:"attempts,omitempty"`
-	Draft    string `json:"draft,omitempty"` // for workers, it is followed by baseSeparator and write.base
+	Draft    string `json:"draft,omitempty"` // see frame.SplitDraft
 
 	Origin frame.Origin `json:"origin,omitempty"` // of Question; opPublish uses only these two
 
@@ -92,13 +92,7 @@ type write struct {
 
 	content
 	Messages []content `json:"messages"` // only for opPublishMany
-
-	// base is the version of the draft that opBegin has last written. Owners refuse a piece whose base is from before a restart, because
-	// the crash may have lost its ID. It travels in position.Draft, since workers return only the fields that they know.
-	base string
 }
-
-const baseSeparator = " "
 
 // content is the part of a message that the handler supplies.
 type content struct {
@@ -134,7 +128,7 @@ func (w *write) validate() *errcode.Error {
 // retry takes this path too, and so learns the serial of that message.
 func (w *write) replaceDraft() {
 	w.ID += "-new"
-	w.Position.Replaces, w.Position.Draft = w.Position.Draft, ""
+	w.Position.Replaces, w.Position.Draft = w.Position.draftSerial(), ""
 }
 
 // publish returns the publish of a valid write.
@@ -173,9 +167,9 @@ func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 	m, err := w.message(at, e.status)
 	switch {
 	case w.Op == opAppend:
-		m.Edit = &frame.Edit{Action: frame.MessageAppend, Serial: at.Draft}
+		m.Edit = &frame.Edit{Action: frame.MessageAppend, Serial: at.draftSerial()}
 	case edits:
-		m.Edit = &frame.Edit{Action: frame.MessageUpdate, Serial: at.Draft}
+		m.Edit = &frame.Edit{Action: frame.MessageUpdate, Serial: at.draftSerial()}
 		if e.creates && m.Kind == frame.NoData { // an update without data would keep the text of an earlier attempt
 			m.Kind = frame.StringData
 		}
@@ -217,6 +211,11 @@ func positionAfter(r *frame.Receipt, publish string) position {
 		p.Draft = serial.OfMessage(publish, 0)
 	}
 	return p
+}
+
+func (p position) draftSerial() string {
+	message, _ := frame.SplitDraft(p.Draft)
+	return message
 }
 
 // afterMs returns the time of After, which is a serial or a floor.

@@ -48,10 +48,3 @@
   run: TestRefusedPieceIsDroppedDuringAnUpgrade
   in: ./cmd/node/wholenode
   says: 'G15: the replies are'
-- name: a piece does not say which text it extends
-  file: batch.go
-  old: 'p.Messages[0].Edit.Version = w.base'
-  new: '_ = w.base'
-  run: TestLostPieceDoesNotReopenAReply
-  in: ./cmd/node/wholenode
-  says: 'G15: the stream has 2 replies'
