@@ -108,4 +108,5 @@
   old: 'if err != nil || !needsStream {'
   new: 'if before = completeSince(); err != nil || !needsStream {'
   run: TestDiskReturnsBetweenTheReadsOfAChannel
+  in: ./channel/host
   says: the retry has the serial
