@@ -41,8 +41,7 @@ func (c *chatApp) post(path string, body any) (string, error) {
 // receive publishes a question, and makes it that of the position.
 func (j *plainJob) receive(text string) (serial string) {
 	j.ask(text)
-	messages := j.history(chatChannel)
-	serial = messages[len(messages)-1].Serial
+	serial = j.newest().Serial
 	j.position = map[string]any{"question": serial, "origin": fmt.Sprint(time.Now().UnixMilli(), ":"), "attempts": 1}
 	return serial
 }
@@ -89,11 +88,15 @@ func (j *plainJob) expectTurns(before string, limit int, want string) {
 	}
 }
 
+func (j *plainJob) newest() chatMessage {
+	messages := j.history(chatChannel)
+	return messages[len(messages)-1]
+}
+
 // expectLatest checks the newest message.
 func (j *plainJob) expectLatest(data, status, question string, replaces any) {
 	j.T.Helper()
-	messages := j.history(chatChannel)
-	m := messages[len(messages)-1]
+	m := j.newest()
 	if h := m.Extras.Headers; m.Data != data || h.Status != status || h.Question != question || h.Replaces != replaces {
 		j.Fatalf("the newest message is %+v, want %q, which is %s, answers %s and replaces %q", m, data, status, question, replaces)
 	}
@@ -103,7 +106,7 @@ func (j *plainJob) expectLatest(data, status, question string, replaces any) {
 func (j *plainJob) continuesAfter(lose func()) {
 	question := j.receive("why")
 	j.write("begin", "answer", "a ")
-	lost := j.position["draft"]
+	lost := j.newest().Serial
 	lose()
 	j.Expect(j.write("append", "answer", "b "), `"lost":true`)
 	j.write("begin", "answer", "a b ")
@@ -191,7 +194,7 @@ var jobProtocolCases = map[string]struct {
 		for op, status := range map[string]string{"cancel": "cancelled", "interrupt": "interrupted"} {
 			question := j.receive("why")
 			j.write("begin", "answer", "a ")
-			lost := j.position["draft"]
+			lost := j.newest().Serial
 			pauseBeyondRetention()
 			j.write(op, "answer")
 			j.expectLatest("", status, question, lost)
