@@ -37,6 +37,7 @@ func TestCursorSkipsNothingThatIsStillOnAnotherDisk(t *testing.T) {
 	if complete {
 		t.Error("the scan is complete before the fetch")
 	}
+	w.eventually("located source", func() bool { _, err := c.uncopiedFrom(lobby); return err == nil })
 	if at, err := c.RulePosition(lobby, 7); err != nil || at != w.at(1) {
 		t.Errorf("a rule continues after %v (%v), want message 1", at, err)
 	}
