@@ -93,8 +93,9 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		defer func() { c.close() }()
 		c.join(boots)
 		until(t, "two nodes announce themselves", func() bool {
-			rows, _ := c.stores["n1"].Tables().Rows(fsm.TableVersions)
-			return len(rows) == 2
+			_, first := c.stores["n1"].Tables().Row(fsm.TableVersions, keyReader+"n0")
+			_, second := c.stores["n0"].Tables().Row(fsm.TableVersions, keyReader+"n1")
+			return first && second
 		})
 		for _, id := range []string{"n0", "n1"} {
 			err := c.stores[id].putPlanted("early")
