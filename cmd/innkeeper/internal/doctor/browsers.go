@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
-
-	"innkeeper/actor/std/parallel"
 )
 
 // anyOrigin stands for a web page if --origin is not set. It appears only in headers.
@@ -71,9 +69,10 @@ func (d *deployment) cors(ctx context.Context) result {
 		return report(passed, "pages of %s need no CORS, because that is the origin of this address", d.origin)
 	}
 	requests := d.browserRequests()
-	results, _ := parallel.Map(requests, func(q browserRequest) (result, error) { return d.tryFromPage(ctx, q), nil })
-	if i := slices.IndexFunc(results, func(r result) bool { return r.Status != passed }); i >= 0 {
-		return results[i]
+	for _, q := range requests { // one at a time, because a burst would use up its attempts at a proxy's rate limit
+		if r := d.tryFromPage(ctx, q); r.Status != passed {
+			return r
+		}
 	}
 	r := report(passed, "browsers allow %d kinds of SDK requests from %s", len(requests), cmp.Or(d.origin, "other origins"))
 	if d.origin == "" && d.seen.App.CentrifugoEmulation != "" {
