@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -460,6 +463,39 @@ func TestRestoredQuestionsFail(t *testing.T) {
 
 		defer late.answer(backend.AnswerConfig{}, echo)()
 		late.expectEndings("[[failed restored] [complete]]", unknown, late.questionOf(bob, "next"))
+	})
+}
+
+// doubling sends each batch of writes twice at once, as when a delayed request arrives together with its retry.
+type doubling struct{ *chatApp }
+
+func (d doubling) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/jobs/write" {
+		body, _ := r.GetBody()
+		text, _ := io.ReadAll(body)
+		var delayed sync.WaitGroup
+		defer delayed.Wait()
+		delayed.Go(func() {
+			_, _ = d.Call(r.Method, r.URL.String(), string(text), "Authorization", r.Header.Get("Authorization"))
+		})
+	}
+	return d.HTTP.Transport.RoundTrip(r)
+}
+
+func TestRestoredQuestionsFailOnceIfAJobOpensTwice(t *testing.T) {
+	var r restorable
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: r.tune}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		stop := c.answer(backend.AnswerConfig{Worker: backend.WorkConfig{FinishTimeout: time.Millisecond}}, echo)
+		questions := []string{c.questionOf(bob, "one two three four five six"), c.questionOf(bob, "waiting")}
+		time.Sleep(time.Second)
+		source := c.backUp(func() {})
+		stop()
+		r.restore(cluster, source, func() {})
+		c.Network.DefaultDelay(time.Millisecond, 0) // both copies read the position before either writes
+		defer c.answer(backend.AnswerConfig{Worker: backend.WorkConfig{HTTPClient: &http.Client{Transport: doubling{c}}}}, echo)()
+		time.Sleep(30 * time.Second)
+		c.expectEndings("[[failed restored] [failed restored]]", questions...)
 	})
 }
 

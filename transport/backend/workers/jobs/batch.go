@@ -130,7 +130,7 @@ func (a *API) perform(ctx context.Context, worker *auth.Identity, w write) (resu
 		return result{Position: at}, err
 	}
 	if id.Assignment().Restored != nil {
-		if err := a.failRestored(ctx, &id); err != nil {
+		if err := a.failRestored(ctx, &id, w.ID); err != nil {
 			return result{}, err
 		}
 	}

@@ -3,8 +3,9 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"innkeeper/channel/serial"
@@ -17,7 +18,8 @@ const reasonRestored = "restored"
 
 // failRestored ends the questions that were open in the backup of a restored cluster. They are not answered, because the old cluster may
 // have done that, with side effects and under other idempotency keys. Each failure records the position, so a repeated call continues.
-func (a *API) failRestored(ctx context.Context, id *auth.Identity) *errcode.Error {
+// opening is the ID of the job's first write.
+func (a *API) failRestored(ctx context.Context, id *auth.Identity, opening string) *errcode.Error {
 	job := id.Assignment()
 	restored := job.Restored
 	at, err := a.readPosition(ctx, id.App, job.Group, job.Channel, restored.FromMs)
@@ -43,7 +45,7 @@ func (a *API) failRestored(ctx context.Context, id *auth.Identity) *errcode.Erro
 			at.Attempts, at.Draft = 0, ""
 		}
 		at.Question, at.Origin = m.serial, m.origin
-		if err := a.failQuestion(ctx, id, at, m.Name); err != nil {
+		if err := a.failQuestion(ctx, id, opening, at, m.Name); err != nil {
 			return err
 		}
 		at = position{After: m.serial}
@@ -52,21 +54,21 @@ func (a *API) failRestored(ctx context.Context, id *auth.Identity) *errcode.Erro
 }
 
 // failQuestion closes the draft of a position, and acknowledges its question with a failure.
-func (a *API) failQuestion(ctx context.Context, id *auth.Identity, at position, name string) *errcode.Error {
+func (a *API) failQuestion(ctx context.Context, id *auth.Identity, opening string, at position, name string) *errcode.Error {
 	if at.Draft != "" {
-		if err := a.notify(ctx, id, write{Op: opInterrupt, Position: at}); err != nil {
+		if err := a.notify(ctx, id, opening, write{Op: opInterrupt, Position: at}); err != nil {
 			return err
 		}
 		at.Draft = ""
 	}
 	data, _ := json.Marshal(map[string]string{"question": at.Question, "reason": reasonRestored}) // strings always encode
-	return a.notify(ctx, id, write{Op: opFail, Position: at, content: content{cmp.Or(name, "message") + ".failed", new(string(data)), "json"}})
+	return a.notify(ctx, id, opening, write{Op: opFail, Position: at, content: content{cmp.Or(name, "message") + ".failed", new(string(data)), "json"}})
 }
 
 // notify returns only the errors after which a worker repeats its write. A notice that is refused, for example by a hook, must not block
-// the channel.
-func (a *API) notify(ctx context.Context, id *auth.Identity, w write) *errcode.Error {
-	w.ID = rand.Text()
+// the channel. A delayed copy of the opening can run beside its retry, so both give a notice the same ID.
+func (a *API) notify(ctx context.Context, id *auth.Identity, opening string, w write) *errcode.Error {
+	w.ID = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendln(nil, opening, w.Op, w.Position.Question)))
 	_, err := a.publish(ctx, id, &w)
 	if err != nil && !w.isFinal(err) {
 		return err
