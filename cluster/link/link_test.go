@@ -658,10 +658,14 @@ func TestRequests(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		cancel()
+		if len(started) != 1 {
+			t.Fatalf("the handler did not start: %v", err)
+		}
 		<-started
 		if err := <-given; !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the handler saw %v", err)
 		}
+		synctest.Wait() // that request counts as being served until its response is sent
 
 		// Only so many are served at once; a lost link fails the rest.
 		var wg sync.WaitGroup
@@ -673,7 +677,11 @@ func TestRequests(t *testing.T) {
 			})
 		}
 		for range servingMax {
-			<-started
+			select {
+			case <-started:
+			case err := <-errs:
+				t.Fatalf("a request within the limit ended: %v", err)
+			}
 		}
 		if _, err := a.Request(t.Context(), "n2", 1, nil); !errors.Is(err, ErrBusy) {
 			t.Errorf("one too many: %v", err)
