@@ -193,6 +193,54 @@ func TestActiveUserOutlastsTheLossOfTheLease(t *testing.T) {
 	})
 }
 
+// A gateway node has no disk, so the core nodes must record that it may have lost users.
+func TestActiveUsersOfAGatewayNodeThatStops(t *testing.T) {
+	for name, stop := range map[string]func(a billedApp, core, gateway *nodetest.Node) (want string){
+		"together with the core node": func(a billedApp, core, gateway *nodetest.Node) string {
+			billedApp{a.On(1)}.visit("ann")
+			gateway.BeginStop()
+			a.Must(core.Stop())
+			a.Must(gateway.Wait())
+			return "acme/=1 acme/shop=1"
+		},
+		"after the core node": func(a billedApp, core, gateway *nodetest.Node) string {
+			billedApp{a.On(1)}.visit("ann")
+			time.Sleep(usageCommitted)
+			a.Must(core.Stop())
+			a.Must(gateway.Stop())
+			return "acme/=1unreported acme/shop=1unreported"
+		},
+		"after the core node, without ever having had a user": func(a billedApp, core, gateway *nodetest.Node) string {
+			a.visit("ann")
+			a.Must(core.Stop())
+			a.Must(gateway.Stop())
+			return "acme/=1 acme/shop=1"
+		},
+		"before the leader confirms a user": func(a billedApp, core, gateway *nodetest.Node) string {
+			a.visit(numberedUsers(0, 300)...)
+			time.Sleep(usageCommitted)
+			a.Must(os.Remove(a.userFiles()[0]))
+			a.Must(core.Stop())
+			a.Start()
+			billedApp{a.On(1)}.visit("waits for the file")
+			a.Must(gateway.Stop())
+			return "acme/=300unreported acme/shop=300unreported"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Gateways: 1}, func(c *nodetest.Cluster) {
+				a := billedApp{c.App()}
+				a.signUp(`"name":"Acme"`, "shop")
+				time.Sleep(nodetest.Spread)
+				want := stop(a, c.Nodes[0], c.Nodes[1])
+				c.Start()
+				time.Sleep(2 * usageCommitted)
+				a.expectUsers(januaryOfAcme, want)
+			})
+		})
+	}
+}
+
 func TestActiveUsersOfAMovedAppAndOfACycle(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		a, blog := billedApp{c.App()}, billedApp{c.App()}

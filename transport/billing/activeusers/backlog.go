@@ -42,6 +42,13 @@ func (b *Backlog) add(a assignment, d digest) {
 	}
 }
 
+// used reports whether it has ever had a user.
+func (b *Backlog) used() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.waiting != nil
+}
+
 func (b *Backlog) empty() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

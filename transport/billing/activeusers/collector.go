@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/actor/std/sleep"
@@ -17,7 +18,6 @@ const (
 	// sendEvery bounds what a crash loses. Every period begins at a multiple of it.
 	sendEvery      = 500 * time.Millisecond
 	requestTimeout = 5 * time.Second
-	flushPause     = 50 * time.Millisecond
 )
 
 var errUnconfirmed = errors.New("the leader has not committed all active users")
@@ -27,6 +27,8 @@ type Collector struct {
 	c     *Config
 	local *Counter
 	due   wakeup.Signal
+	// stopping means that the node accepts no further connections.
+	stopping atomic.Bool
 
 	mu   sync.Mutex
 	apps map[string]*collectedApp // those that have had a user since they last had no connections
@@ -129,20 +131,6 @@ func await(ctx context.Context, s wakeup.Signal) bool {
 		return false
 	}
 }
-
-// Flush returns when the leader has committed the backlog, for a node that stops.
-func (c *Collector) Flush(ctx context.Context) error {
-	c.addConnected()
-	for {
-		err := c.send(ctx, selection{})
-		if err == nil || !sleep.For(ctx, flushPause) {
-			return err
-		}
-	}
-}
-
-// HasBacklog reports whether the leader has yet to confirm some users.
-func (c *Collector) HasBacklog() bool { return !c.c.Backlog.empty() }
 
 // send delivers the selected users that were noted before the call. An app that fails does not hold up the others.
 func (c *Collector) send(ctx context.Context, s selection) error {

@@ -76,6 +76,8 @@ func New(c Config) *Service {
 type request struct {
 	Add   []batch    `json:",omitempty"` // for the leader, which answers with one boolean each: whether it is committed
 	Flush *selection `json:",omitempty"` // answered when the leader has confirmed those users
+	// Settled is answered with an error unless the node can exit without losing users.
+	Settled bool `json:",omitempty"`
 }
 
 // batch has users of one app.
@@ -135,6 +137,9 @@ func (s *Service) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	r, err := decodeRequest(encoded)
 	if err != nil {
 		return nil, err
+	}
+	if r.Settled {
+		return nil, s.Collector.checkSettled()
 	}
 	if r.Flush != nil {
 		return nil, s.Collector.send(ctx, *r.Flush)

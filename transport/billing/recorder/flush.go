@@ -19,6 +19,7 @@ const (
 	requestReport = "r" // answered with a current meter.Report
 	requestCommit = "c" // answered when the leader has committed the usage of all members
 	requestTake   = "t" // followed by the last report of a node that stops
+	requestLossy  = "l" // the same, but the boot counts as failed; sent only while the cluster counts users
 	requestAdopt  = "a" // followed by the saved reports of a gateway node
 )
 
@@ -64,12 +65,12 @@ func (f *Flusher) commitOnLeader(ctx context.Context) error {
 
 // Answer answers the request of another node.
 func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
-	if payload, ok := bytes.CutPrefix(request, []byte(requestTake)); ok {
-		report, err := meter.DecodeReport(payload)
+	if whole := bytes.HasPrefix(request, []byte(requestTake)); whole || bytes.HasPrefix(request, []byte(requestLossy)) {
+		report, err := meter.DecodeReport(request[1:])
 		if err != nil {
 			return nil, err
 		}
-		return nil, f.takeLast(report)
+		return nil, f.takeLast(report, whole)
 	}
 	if file, ok := bytes.CutPrefix(request, []byte(requestAdopt)); ok {
 		return nil, f.saved.adopt(file)
@@ -84,26 +85,29 @@ func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // Exchange sends this node's report to the core nodes, and fetches those of all members for Save. Gateway nodes have no disk, and a core
-// node may never return.
-func (f *Flusher) Exchange(ctx context.Context) {
-	c := &f.r.c
+// node may never return. If lossy is true, the stop loses something that the reports do not contain, and leaves the gap of a failed node.
+func (f *Flusher) Exchange(ctx context.Context, lossy bool) {
+	c, kind := &f.r.c, requestTake
+	if lossy {
+		kind = requestLossy
+	}
 	if c.isGateway(c.Cluster.Self().Node) {
-		f.leaveAsGateway(ctx)
+		f.leaveAsGateway(ctx, kind)
 		return
 	}
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	request := f.ownReport().Append([]byte(requestTake)) // unlike a message, it has arrived before the links close
+	request := f.ownReport().Append([]byte(kind)) // unlike a message, it has arrived before the links close
 	sending.Go(func() { c.sendToCoreNodes(ctx, request) })
 	if f.saves() {
 		reports := f.fetchReports(ctx)
-		f.noteMissing(reports)
+		f.noteMissing(reports, lossy)
 		f.saved.add(reports)
 	}
 }
 
-// noteMissing notes the other boots that have neither stopped gracefully nor answered with one of the reports.
-func (f *Flusher) noteMissing(reports []*meter.Report) {
+// noteMissing notes the other boots that have neither stopped gracefully nor answered with one of the reports, and this one if it is lossy.
+func (f *Flusher) noteMissing(reports []*meter.Report, lossy bool) {
 	answered := []string{f.r.c.Cluster.Self().Boot}
 	for _, report := range reports {
 		answered = append(answered, report.Of)
@@ -111,6 +115,9 @@ func (f *Flusher) noteMissing(reports []*meter.Report) {
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
 	f.unanswered = f.r.board.Unanswered(answered)
+	if lossy {
+		f.unanswered = append(f.unanswered, meter.Period{FromMs: f.r.marker.startedMs, ToMs: f.r.c.Clock.Now().UnixMilli() + measuredEveryMs})
+	}
 }
 
 // sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time. It reports whether any has accepted it.
@@ -126,14 +133,6 @@ func (f *Flusher) report(ctx context.Context) error {
 		f.r.report()
 		return nil
 	})
-}
-
-// NoteLoss makes Save leave the gap of a failed node, because something other than the reports was not committed. Call it after Exchange.
-func (f *Flusher) NoteLoss() {
-	own := meter.Period{FromMs: f.r.marker.startedMs, ToMs: f.r.c.Clock.Now().UnixMilli() + measuredEveryMs}
-	f.r.mu.Lock()
-	defer f.r.mu.Unlock()
-	f.unanswered = append(f.unanswered, own)
 }
 
 // Save writes the reports that are not committed to the data directory. Call it when the node no longer serves clients.
@@ -200,13 +199,16 @@ func (f *Flusher) fenced(boot string, report *meter.Report) bool {
 	return r.c.leased() || report.Expired(r.Watermark()) // without a lease, this node may not know all members
 }
 
-// takeLast puts the last report of a stopping node on the board.
-func (f *Flusher) takeLast(report *meter.Report) error {
+// takeLast puts the last report of a stopping node on the board. Unless the node has delivered its whole usage, its boot will count as failed.
+func (f *Flusher) takeLast(report *meter.Report, whole bool) error {
 	boot := report.Of
 	if f.fenced(boot, report) {
 		return errFenced
 	}
 	f.take(report)
+	if !whole {
+		return nil
+	}
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
 	f.r.board.Finish(boot)

@@ -23,10 +23,10 @@ func (f *Flusher) awaitGateways(t *term) error {
 	return t.writeWatermark(next)
 }
 
-// leaveAsGateway sends all that a stopping gateway node knows to the core nodes.
-func (f *Flusher) leaveAsGateway(ctx context.Context) {
+// leaveAsGateway sends all that a stopping gateway node knows to the core nodes. kind is the request for its own report.
+func (f *Flusher) leaveAsGateway(ctx context.Context, kind string) {
 	c, own := &f.r.c, f.ownReport()
-	delivered := c.sendToCoreNodes(ctx, own.Append([]byte(requestTake))) || own.TrafficMs == 0
+	delivered := c.sendToCoreNodes(ctx, own.Append([]byte(kind))) || own.TrafficMs == 0
 	if request, pending := f.saved.adoptRequest(); pending {
 		adopted := c.sendToCoreNodes(ctx, request)
 		delivered = delivered && adopted
