@@ -123,6 +123,7 @@ type writer struct {
 	touched map[*row]struct{}
 	sums    map[string]Usage // changes of groups in this batch
 	over    []*row           // have more than they may
+	spare   []op             // empty; becomes the queue when that is taken
 	next    uint64           // number of the next new channel
 	numbers bool             // next has changed
 	nextDue int64            // time at which is looked for what is too old
@@ -247,6 +248,7 @@ func (w *writer) run() (unwritten []op, damaged bool) {
 				ops[i].done(err)
 			}
 		}
+		w.recycle(ops)
 	}
 }
 
@@ -268,17 +270,32 @@ func (w *writer) close() error {
 func (w *writer) take() (ops []op, closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.queue) == 0 {
+		return nil, w.closed
+	}
 	size, n := int64(0), 0
 	for n < len(w.queue) && size < bytesMax {
 		size += w.queue[n].size
 		n++
 	}
-	ops = w.queue[:n:n]
-	if w.queue = w.queue[n:]; len(w.queue) == 0 {
-		w.queue = nil
+	if n == len(w.queue) {
+		ops, w.queue, w.spare = w.queue, w.spare, nil
+	} else {
+		ops, w.queue = w.queue[:n:n], w.queue[n:]
 	}
 	w.waiting -= size
 	return ops, w.closed
+}
+
+// maxSpareOps bounds the capacity that is kept for the queue.
+const maxSpareOps = 1024
+
+// recycle keeps the memory of written ops for the queue, which would otherwise grow from nothing for each commit.
+func (w *writer) recycle(ops []op) {
+	if cap(ops) <= maxSpareOps {
+		clear(ops)
+		w.spare = ops[:0]
+	}
 }
 
 // commit writes ops and removes what is too old or too much.

@@ -67,7 +67,8 @@ func Encode(d *frame.Delivery) Stored {
 	}
 	bare := *d
 	bare.App, bare.Name, bare.Trace = "", "", nil
-	out.Data = frame.AppendToGateway(nil, &bare)
+	const otherFieldBytes = 128 // an estimate, which saves growing the buffer several times
+	out.Data = frame.AppendToGateway(make([]byte, 0, otherFieldBytes+frame.Size(d.Messages)), &bare)
 	return out
 }
 

@@ -17,7 +17,9 @@ func (nativeCodec) event(_ *Rule, e *Event, _ *frame.Counts) Item {
 	return dataItem(appendEvent(make([]byte, 0, 208+len(e.Channel)), e))
 }
 
-func (nativeCodec) deliveries(r *Rule, _ string, list []*frame.Delivery, _ string) (items []Item) {
+func (nativeCodec) deliveries(r *Rule, _ string, list []*frame.Delivery, _ string) []Item {
+	items := make([]Item, 0, len(list))
+	var array []byte
 	field := `,"message":`
 	if r.Source == SourceChannelPresence {
 		field = `,"presence":`
@@ -33,8 +35,9 @@ func (nativeCodec) deliveries(r *Rule, _ string, list []*frame.Delivery, _ strin
 			it := Item{ID: idOf(one), Channel: d.Name, Count: 1, Trace: d.Trace}
 			it.Serial, it.TimestampMs = d.Serial, d.TimeMs
 			it.Event, it.Message = describe(one[0])
-			array := wire.AppendHistory(nil, wire.JSON, one)
-			it.Data = append(append(append(nativeHead(r, &it), field...), array[1:len(array)-1]...), '}')
+			array = wire.AppendHistory(array[:0], wire.JSON, one)
+			it.Data = append(nativeHead(r, &it, len(field)+len(array)), field...)
+			it.Data = append(append(it.Data, array[1:len(array)-1]...), '}')
 			items = append(items, it)
 		}
 	}
@@ -64,14 +67,14 @@ func describe(p wire.Past) (event string, fields target.Message) {
 
 func (nativeCodec) occupancy(r *Rule, channel string, nowMs int64, active bool, counts *frame.Counts) Item {
 	it := occupancyItem(channel, nowMs)
-	it.Data = strconv.AppendBool(append(nativeHead(r, &it), `,"active":`...), active)
+	it.Data = strconv.AppendBool(append(nativeHead(r, &it, 0), `,"active":`...), active)
 	it.Data = append(counts.AppendJSON(append(it.Data, `,"occupancy":`...)), '}')
 	return it
 }
 
 func (nativeCodec) gap(r *Rule, channel, after, reason string) Item {
 	it := gapItem(r, channel, after)
-	it.Data = appendString(append(nativeHead(r, &it), `,"after":`...), after)
+	it.Data = appendString(append(nativeHead(r, &it, 0), `,"after":`...), after)
 	if reason != "" {
 		it.Data = appendString(append(it.Data, `,"reason":`...), reason)
 	}
@@ -79,9 +82,11 @@ func (nativeCodec) gap(r *Rule, channel, after, reason string) Item {
 	return it
 }
 
-// nativeHead begins the JSON object of an item that is not in the partition log.
-func nativeHead(r *Rule, it *Item) []byte {
-	dst := appendString([]byte(`{"id":`), it.ID)
+// nativeHead begins the JSON object of an item that is not in the partition log, and reserves room for more bytes.
+func nativeHead(r *Rule, it *Item, more int) []byte {
+	const fixedBytes = 80 // the keys, the quotes and the time
+	dst := make([]byte, 0, fixedBytes+len(it.ID)+len(r.App)+len(it.Channel)+len(it.Event)+more)
+	dst = appendString(append(dst, `{"id":`...), it.ID)
 	dst = appendString(append(dst, `,"app":`...), r.App)
 	dst = appendString(append(dst, `,"channel":`...), it.Channel)
 	dst = appendString(append(dst, `,"type":`...), it.Event)

@@ -19,7 +19,7 @@ import (
 func TestFill(t *testing.T) {
 	items := func(counts ...int) (list []item) {
 		for _, n := range counts {
-			it := item{Item: dispatch.Item{Count: n}}
+			it := item{Item: &dispatch.Item{Count: n}}
 			it.Data = make([]byte, 100*n)
 			list = append(list, it)
 		}

@@ -119,7 +119,7 @@ func (j *job) recordMembers(items []item) bool {
 	}
 	var tasks []*task
 	for i := range items {
-		it, t := &items[i].Item, items[i].task
+		it, t := items[i].Item, items[i].task
 		if isMembersGap(it) || t.members.followsLoss(it) {
 			t.members.stale = false
 		}

@@ -42,7 +42,7 @@ func (j *job) passesMessage() bool {
 	if expiry := published.Add(retention + time.Millisecond); expiry.After(now) {
 		t.retryBy = expiry // the messages after it expire next
 	}
-	if needsSplit(&it.Item, j.err, t.failures) {
+	if needsSplit(it.Item, j.err, t.failures) {
 		t.split = it.Serial
 	}
 	if it.Count > 1 || !health.RejectsContent(j.err) {
@@ -58,7 +58,7 @@ func (j *job) passesMessage() bool {
 		t.retryBy = due
 		return false
 	case t.onDisk:
-		return j.setAside(t, &it.Item)
+		return j.setAside(t, it.Item)
 	}
 	return j.abandon(it)
 }
@@ -103,7 +103,7 @@ func isOf(l *deadletter.Letter, r *dispatch.Rule) bool { return l.Rule == r.ID &
 // abandon sends a gap item in place of a rejected message that is only in memory, and reports whether the target has accepted that.
 func (j *job) abandon(it item) bool {
 	t := it.task
-	it.Item = j.gapFor(t, &it.Item, reasonOf(j.err))
+	it.Item = new(j.gapFor(t, it.Item, reasonOf(j.err)))
 	r, err := j.request([]item{it}, false)
 	if err != nil {
 		return false
