@@ -20,6 +20,7 @@ type tuning struct {
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
 	mutable                 bool          // the namespaces ai and stored allow appends, and the latter is persisted
+	conflates               bool          // the namespace prices has conflation, with an interval of one second
 	memberEvents            bool
 	rules                   string // of the app, as a YAML list without brackets
 	pusher                  bool   // the app serves Pusher clients; see pusherApp
@@ -55,6 +56,9 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	}
 	if t.mutable {
 		namespaces = "{id: ai, mutable_messages: true}, {id: stored, mutable_messages: true, persist: 24h}"
+	}
+	if t.conflates {
+		namespaces = "{id: prices, conflation_enabled: true, conflation_interval: 1s}"
 	}
 	features := ""
 	if t.memberEvents {

@@ -35,7 +35,7 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, wake, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, usage, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and usage, tenants and failover, which take several minutes each."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, conflation, tls, wss, cycles, cycles3, members, workers, wake, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, usage, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and usage, tenants and failover, which take several minutes each."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
@@ -60,6 +60,7 @@ func (b *bench) all() []scenario {
 	return []scenario{
 		{"fanout", b.fanout},
 		{"spread", b.spread},
+		{"conflation", b.conflation},
 		{"tls", b.tls},
 		{"wss", b.wss},
 		{"cycles", func(ctx context.Context) error { return b.cycles(ctx, 1, 100) }},
