@@ -94,8 +94,9 @@ func TestRangesCoverOnlyTheRequestedPeriod(t *testing.T) {
 			c.T.Errorf("the day of the sign-up has %+v, want a mean of about 7", *got)
 		}
 		a.restartAt("2000-01-03 19:30:00")
+		time.Sleep(usageCommitted) // the outage is recorded with the first usage after it
 		expect("start=2000-01-03T18:26Z&end=2000-01-03T18:27Z", 7, 7, 7)
-		expect("start=2000-01-03T18:26Z&end=2000-01-03T19:26Z", 0, 7.0/60, 2*7.0/60) // the channels were open for one or two of its minutes
+		expect("start=2000-01-03T18:26Z&end=2000-01-03T19:26Z", 7, 7, 7) // the node was down for the rest
 	})
 }
 

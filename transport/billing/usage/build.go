@@ -29,6 +29,7 @@ type builder struct {
 	sums      map[string]*meter.Row // by series
 
 	planner meter.Planner
+	outages []meter.Period            // only with Selection.Ranges
 	missing map[string][]meter.Period // by series
 	lost    map[meter.Account][]meter.Period
 	dropped map[meter.Account][]meter.Period
@@ -56,6 +57,9 @@ func (b *builder) setPlanner() {
 func (s *Service) Report(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
 	b := s.newBuilder(period, selection)
 	b.setPlanner()
+	if b.Ranges {
+		b.findOutages()
+	}
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
 	report.Final = period.ToMs <= min(b.watermark.FinalMs, b.nowMs)
 	report.InProgress = !report.Final
