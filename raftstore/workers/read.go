@@ -341,6 +341,8 @@ func (g *group) whyNoJob(channel string) string {
 		return ""
 	case g.spent(channel):
 		return "the deadline of its terms has passed"
+	case t != nil && t.Ended != "" && g.wakes():
+		return "its job has ended (" + t.Ended + "); an open or new question starts another"
 	case t != nil && t.Ended != "":
 		return "its job has ended (" + t.Ended + "), and does not run again until the channel is next occupied or the job is started"
 	case g.wakes() && (t == nil || t.Phase.asleep()):

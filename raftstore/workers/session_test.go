@@ -245,6 +245,9 @@ func TestQuestionWakesAnEndedJob(t *testing.T) {
 		w.control(OpStop)
 		w.lose("one")
 		w.must(Command{Op: OpJoin, Worker: "one", Capacity: 1, LeaseMs: 8000, Receipts: true, FinishMs: 300_000, Wake: []string{"question"}})
+		if got := w.Jobs("app", "feed:a")[0].Reason; !strings.Contains(got, "question starts another") {
+			t.Errorf("operators read %q, although a question would start a job", got)
+		}
 		check(unread)
 		w.shows(want)
 		w.must(Command{Op: OpWake, Channels: [][]byte{[]byte("feed:a")}})
