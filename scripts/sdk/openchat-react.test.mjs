@@ -138,13 +138,24 @@ for (const strict of [true, false]) {
     await endsWith('agent-1: Hello?');
     await alert.waitFor({ state: 'detached' });
 
+    relay.off();
+    await alert.waitFor();
+    await ask('once');
+    await page.getByRole('button', { name: 'Sending…' }).waitFor();
+    await page.keyboard.press('Enter');
+    assert.equal(await page.getByRole('textbox').isEditable(), false, 'the form would discard what is typed now');
+    relay.to(cluster.port(0));
+    await page.getByRole('button', { name: 'Ask' }).waitFor();
+    await endsWith('agent-1: Hello?', 'once (complete) once');
+    await alert.waitFor({ state: 'detached' });
+
     await control('close', { reason: 'Time is up.' });
     await alert.getByText('Time is up.').waitFor();
     await control('open', {});
     await page.getByRole('button', { name: 'Retry' }).click();
     await alert.waitFor({ state: 'detached' });
     await ask('again');
-    await endsWith('agent-1: Hello?', 'again (complete) again');
+    await endsWith('agent-1: Hello?', 'once (complete) once', 'again (complete) again');
 
     const tooLong = 'x'.repeat(70_000), typed = async () => (await page.getByRole('textbox').inputValue()).length;
     await ask(tooLong);
