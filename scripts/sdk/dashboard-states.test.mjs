@@ -91,7 +91,20 @@ test('each page of a disabled or deleted app says so', async (t) => {
   await call(app, 'PATCH', { status: 'enabled' });
   await notice.waitFor({ state: 'hidden' });
 
+  const offers = { 'targets?app=shop': 'New rule', 'channel?app=shop&channel=a': 'Close channel', 'workers?app=shop': 'Copy' };
+  /** @param {'visible' | 'hidden'} state */
+  async function offersAre(state) {
+    for (const [view, name] of Object.entries(offers)) {
+      await page.goto(`${admin}/dashboard/#/${view}`);
+      const button = page.locator('main button', { hasText: name });
+      await button.waitFor({ state: 'attached' });
+      await button.waitFor({ state });
+    }
+  }
+  await offersAre('visible');
+
   await call(app, 'DELETE');
+  await offersAre('hidden');
   await everyPageSays('has been deleted');
   const peak = page.locator('.peaks > div', { hasText: 'Peak channels' });
   await peak.getByText(/^3 /).waitFor();
@@ -135,6 +148,13 @@ test('a missing node is named, and a lost quorum comes first', async (t) => {
   await eventually('one is dead', states, ['alive', 'alive', 'dead']);
   await connections.reload();
   await connections.getByText('This is incomplete: no answer from three.').waitFor();
+
+  nodes[1].child.kill('SIGSTOP');
+  await page.getByText('Role: none').waitFor();
+  nodes[1].child.kill('SIGCONT');
+  await page.getByText('Role: admin').waitFor(); // without a reload
+  await page.getByRole('link', { name: 'Apps', exact: true }).waitFor();
+  await page.locator('#connection[data-state=live]').waitFor();
 
   nodes[1].child.kill('SIGKILL');
   await page.locator('#status').getByText(/^No connection: the cluster has no quorum/).waitFor();

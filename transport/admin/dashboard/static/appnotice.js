@@ -24,6 +24,7 @@ export function appNotice() {
   /** @param {AppState | null} state */
   function show(state) {
     const text = state && !viewsOfCluster.includes(place().view) ? textOf(state) : [];
+    document.body.classList.toggle('app-deleted', text.length > 0 && !state?.account); // hides the class needs-app
     const notices = text.length ? [el('p', { class: 'notice bad', role: 'status' }, text)] : [];
     sync(node, notices, (/** @type {HTMLElement} */ p) => p.textContent, (/** @type {HTMLElement} */ p) => p);
   }

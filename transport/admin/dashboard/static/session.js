@@ -11,11 +11,21 @@ export const user = { role: 'none', tokens: false };
 // plainName replaces the position in the configuration by which the node knows a token without a name.
 const plainName = (name) => name.replace(/^admin\.tokens\[\d+\]$/, 'Administrator');
 
+const recheckPause = 2000; // ms
+let recheck; // the timer that asks again about a session that the node could not confirm
+
+/** @param {boolean} needed */
+function askAgain(needed) {
+  clearTimeout(recheck);
+  recheck = needed ? setTimeout(() => session(), recheckPause) : undefined;
+}
+
 // session reads who is signed in. signedInHere says that a new name is still the same person.
 export async function session(signedInHere = false) {
   const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the banner reports that
-  if (!answer?.ok) return;
+  if (!answer?.ok) return askAgain(Boolean(recheck));
   const { name, reads, role, tokens, unconfirmed } = await answer.json();
+  askAgain(Boolean(unconfirmed));
   const before = !signedInHere && sessionStorage.getItem(place);
   // A node without a quorum accepts the session again later, so the page stays. Meanwhile it offers to sign in.
   if (!(reads || unconfirmed) || (before && before !== name)) {

@@ -47,7 +47,7 @@ export function sessionControls(app, channel, reload) {
     label: 'Admit again', path: 'channel/open', query: { app, channel, client_id: user }, outcome: disconnected,
   }), { className: 'link' });
   return {
-    node: el('div', { class: 'controls' }, close, open, general),
+    node: el('div', { class: 'controls needs-app' }, close, open, general),
     notice, disconnected, removed,
     /** @param {{ total: number, latest: Removal[] } | undefined} users */
     showRemoved(users) {

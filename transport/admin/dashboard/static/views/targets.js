@@ -64,7 +64,7 @@ export function targets({ app, search }, world) {
   const state = note('Loading…'), editor = el('div');
   const list = table('List of rules', ['Rule', 'Target', 'Waiting', 'State'], { id: 'rules', stacked: true });
   const own = appRules(app, 2000, world, summary);
-  const add = el('button', { type: 'button', class: 'first', hidden: true, onclick: create }, 'New rule');
+  const add = el('button', { type: 'button', class: 'first needs-app', hidden: true, onclick: create }, 'New rule');
   let settings = null, polling; // of the app's rules, including the disabled ones
 
   function create() {

@@ -37,7 +37,7 @@ export function workers({ app = '', group = '' }) {
   const channels = table('Channels', ['Channel', 'State', 'Worker', 'Fencing token', 'Occupied since', 'Deadline']);
   const failures = table('Recent failures', ['Time', 'Worker', 'Channel', 'Error']);
   const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'full name' });
-  const start = el('div', { class: 'stack', hidden: true });
+  const start = el('div', { class: 'stack needs-app', hidden: true });
 
   const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
     try {
