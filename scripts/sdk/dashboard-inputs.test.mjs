@@ -170,6 +170,18 @@ test('a filter that mixes patterns and expressions is saved as meant, or refused
   }
 });
 
+test('a flag of a regular expression applies only to its own line', async () => {
+  await open('targets?app=demo');
+  await press('New rule');
+  await input('Id').fill('flags');
+  await page.getByLabel('Syntax of the filter').selectOption('regexp');
+  await field('Channels').locator('textarea').fill('(?i)^a\n^B');
+  await input('Target').fill(backend);
+  await press('Create');
+  await until('the rule exists', async () => (await ask('GET', 'apps/demo/rules')).some((rule) => rule.id === 'flags'));
+  assert.equal((await ask('GET', 'apps/demo/rules/flags')).channels, '(?:(?i)^a)|^B');
+});
+
 test('searches and addresses accept Pusher’s names and surrounding spaces', async (t) => {
   await ask('PUT', 'apps/demo/dialects/pusher', { app_id: '1', key: 'demo', secret: 'hush-hush' });
   const { key: secret } = await ask('POST', 'apps/demo/keys', {}), client = node.realtime(0, { key: secret }), typed = ' private-cart;3 ';
@@ -223,7 +235,7 @@ test('fields accept what the dashboard prints, and errors name pages', async () 
   await open('account?id=typist');
   await input('Hard limit connections').fill('1,5');
   await press('Save');
-  await field('Hard limit connections').locator('.problem:not(:empty)').waitFor();
+  await field('Hard limit connections').getByText('a whole number, or empty for none').waitFor();
   await input('Hard limit connections').fill('10,000');
   await input('Hard limit monthlyBytes').fill('1,023 MB');
   await press('Save');
@@ -234,6 +246,14 @@ test('fields accept what the dashboard prints, and errors name pages', async () 
   await input('Valid for').fill('30d');
   await press('Create');
   await page.getByText('Created usage link').waitFor();
+
+  await open('app?id=demo&part=namespaces');
+  await press('New namespace');
+  await input('Id').fill('long');
+  await input('Keep messages on disk for').fill('1,000 h');
+  await press('Create');
+  await page.getByText('Created namespace long').waitFor();
+  assert.equal((await ask('GET', 'apps/demo/namespaces/long')).persist, '1000h0m0s');
 
   await open('apps?account=nobody');
   await press('Create');
@@ -278,11 +298,19 @@ test('a running cycle is divided by plan on its page, in downloads and by the co
   await open('usage?app=');
   assert.deepEqual(plansIn(await download('Download by plan')), want);
   assert.deepEqual(plansIn((await innkeeper('usage', '--periods', '--csv', '--admin', node.admin(0))).stdout), want);
+  const table = async (/** @type {string[]} */ ...flags) => (await innkeeper('usage', ...flags, '--admin', node.admin(0))).stdout;
+  assert.match(await table('--periods'), /\nmover +pro .* 3 +\d+\nmover +free .* 1 +\d+\n/);
+  assert.doesNotMatch(await table(), /PLAN/);
 });
 
 test('the statements of an ID’s earlier customer are marked', async () => {
   await ask('POST', 'accounts', { id: 'acme' });
   await open('account?id=acme');
+  await page.getByText('To download a statement of an earlier customer').waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Download statements' }).count(), 0);
+  const listed = async (/** @type {number} */ incarnation) => (await ask('GET', `accounts/acme/statements?incarnation=${incarnation}`)).statements.length > 0;
+  assert.deepEqual([await listed(1), await listed(2)], [true, false]);
+  for (const path of ['usage?incarnation=1', 'usage?account=acme&incarnation=0', 'accounts/acme/statements?incarnation=']) await assert.rejects(ask('GET', path), /"field": ?"incarnation"/);
   await row('Statements', 'earlier customer with this ID').first().getByRole('link').click();
   await page.getByText('This statement belongs to an earlier customer').waitFor();
   assert.match(await page.getByRole('combobox', { name: 'Period' }).locator(':checked').textContent(), /\(earlier customer\)$/);
@@ -305,6 +333,8 @@ test('other periods keep the customers and apps of one ID apart', async () => {
   await open('account?id=twice&period=day');
   await page.getByText('An earlier account had the same ID').waitFor();
   assert.deepEqual(await row('Usage by app', '').getByRole('rowheader').allTextContents(), ['latter']);
+  const csv = await download('Download CSV');
+  assert.deepEqual(csv.trim().split('\r\n').slice(1).map((line) => line.split(',', 3).join()), ['account,twice,', 'app,twice,latter']);
 
   await open('usage?of=app/former&period=day');
   await page.getByText('This usage belongs to an app with this ID that was deleted').waitFor();

@@ -121,7 +121,11 @@ func (s *Service) ListOfAccount(r *control.Request) (any, error) {
 	if now, _ := s.Usage.Current.Observe(subject); now.Ended && len(s.Usage.Book.History(subject)) == 0 {
 		return nil, control.NotFound("account", subject.ID)
 	}
-	return s.ListOwn(r, meter.Account{ID: subject.ID})
+	incarnation, err := usage.ReadIncarnation(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.ListOwn(r, meter.Account{ID: subject.ID, Incarnation: incarnation})
 }
 
 // ListOwn implements GET /account/statements. No parameter selects another account or incarnation.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -42,7 +43,7 @@ type Selection struct {
 	Page paging.Query
 	// ByAccount gives an app that has moved one row for each of its accounts.
 	ByAccount bool
-	// Customer restricts the report to what that incarnation of Account may see. It is 0 for an operator.
+	// Customer restricts the report to what that incarnation of Account may see. With 0, it has all incarnations.
 	Customer int
 	// ByPlan divides the row of each account by plan.
 	ByPlan bool
@@ -65,7 +66,31 @@ func (s *Service) Get(r *control.Request) (any, error) {
 			return nil, control.Invalid(control.Problem{Field: name, Message: "is empty; give it a value, or omit it"})
 		}
 	}
-	return s.answer(r, Selection{Account: r.Query().Get("account"), App: r.Query().Get("app"), Page: page, ByAccount: split != ""})
+	selection := Selection{Account: r.Query().Get("account"), App: r.Query().Get("app"), Page: page, ByAccount: split != ""}
+	selection.Customer, err = ReadIncarnation(r)
+	if err != nil {
+		return nil, err
+	}
+	if selection.Customer != 0 {
+		if selection.Account == "" {
+			return nil, control.Invalid(control.Problem{Field: "incarnation", Message: "selects a customer of one account; add the parameter account"})
+		}
+		selection.ByAccount = true // otherwise an app that has moved belongs only to its last account
+	}
+	return s.answer(r, selection)
+}
+
+// ReadIncarnation returns the customer that an operator selects among those of a reused account ID, or 0 for all.
+func ReadIncarnation(r *control.Request) (int, error) {
+	if !r.Query().Has("incarnation") {
+		return 0, nil
+	}
+	text := r.Query().Get("incarnation")
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		return 0, control.Invalid(control.Problem{Field: "incarnation", Message: fmt.Sprintf("is %.40q; it must be a whole number from 1", text)})
+	}
+	return n, nil
 }
 
 // GetOwn is Get for a customer. No parameter selects another account.

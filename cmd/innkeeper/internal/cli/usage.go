@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -30,7 +31,7 @@ type UsageCmd struct {
 	XLSX     bool          `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
 
 	Statements bool   `help:"Show stored bills: those of --account, or those whose billing cycles began in --month."`
-	Periods    bool   `help:"Give --csv and --xlsx one row for each period of a plan, and none for apps."`
+	Periods    bool   `help:"Divide the usage of accounts by plan. --csv and --xlsx then have no rows for apps."`
 	CursorFile string `placeholder:"FILE" help:"With --statements, show those that were issued or revised since the cursor in this file, and then update the file. If it does not exist, show all."`
 }
 
@@ -73,7 +74,7 @@ func (c UsageCmd) Run(env terminal.Env) error {
 		return err
 	}
 	warnOfGaps(env, report.Gaps)
-	if c.CSV || c.XLSX {
+	if c.CSV || c.XLSX || c.Periods && !c.JSON {
 		warnOfPlanChanges(env, report.Rows, c.Periods)
 	}
 	if report.StoredBytesIncomplete {
@@ -181,7 +182,25 @@ func drawUsage(env terminal.Env, report *usage.Report) error {
 			fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\n", usageScope(&row), terminal.Printable(r.Region), peak(r.Connections), r.Connections.Minutes)
 		}
 	}
+	drawPeriods(out, report.Rows)
 	return out.Flush()
+}
+
+// drawPeriods adds the usage under each plan, which a report has only with --periods.
+func drawPeriods(out io.Writer, rows []usage.Row) {
+	if slices.ContainsFunc(rows, func(row usage.Row) bool { return len(row.Periods) > 0 }) {
+		fmt.Fprintln(out, "\nACCOUNT\tPLAN\tFROM\tTO\tPEAK CHANNELS\tPEAK CONNECTIONS\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES")
+	}
+	for i := range rows {
+		account := terminal.Printable(rows[i].Account)
+		if rows[i].Deleted {
+			account += " (deleted)"
+		}
+		for _, p := range rows[i].Periods {
+			fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%d\t%d\t%.1f\t%.1f\t%d\t%d\n", account, terminal.OrDash(terminal.Printable(p.Plan)), usage.Moment(p.Start), usage.Moment(p.End),
+				p.Channels.Peak, p.Connections.Peak, p.Channels.Minutes, p.Connections.Minutes, p.Messages.Total, p.Bytes.Total)
+		}
+	}
 }
 
 // usageScope returns the cells ACCOUNT and APP of a row.

@@ -1,7 +1,7 @@
 // The controls of forms. Each kind builds a control from a field, the value to show, and the item (null for a new one).
 import { el } from './dom.js';
-import { parseCount } from './format.js';
-import { expressionOf, hasWildcard, isPattern, patternsOf, resemblesExpression, separator } from './patterns.js';
+import { parseCount, ungrouped } from './format.js';
+import { anyOf, expressionOf, hasWildcard, isPattern, patternsOf, resemblesExpression, separator } from './patterns.js';
 
 /**
  * @typedef {object} Field
@@ -104,7 +104,7 @@ function filter(f, value) {
   function translate() {
     const lines = linesOf(input) ?? [];
     if (syntax.value === 'glob') input.value = lines.flatMap((text) => patternsOf(text) ?? text).join('\n');
-    else input.value = lines.flatMap(listed).map((text) => (isPattern(text) && !isExpression(text) ? expressionOf([text]) : text)).join('|');
+    else input.value = anyOf(lines.flatMap(listed).map((text) => (isPattern(text) && !isExpression(text) ? expressionOf([text]) : text)));
   }
   function read() {
     const [, glob] = /^\{\s*"?glob"?\s*:(.*)\}$/s.exec(input.value.trim()) ?? []; // the form that the API's messages advise
@@ -114,7 +114,7 @@ function filter(f, value) {
     if (syntax.value === 'regexp') {
       const pattern = lines.find(hasWildcard);
       if (pattern) throw new Error(`${pattern} is a pattern. Choose that syntax, or write ${expressionOf([pattern])} instead.`);
-      return lines.join('|');
+      return anyOf(lines);
     }
     const expression = lines.find(isExpression);
     if (expression) throw new Error(`${expression} is a regular expression. Choose that syntax, or write a pattern such as chat:*.`);
@@ -126,6 +126,7 @@ function filter(f, value) {
 /** @satisfies {Record<string, (f: Field, value: any, item: any) => Control>} */
 export const kinds = {
   text: (f, value) => single(line(f, value), (input) => parsed(input, f.parse)),
+  duration: (f, value) => single(line(f, value), (input) => parsed(input, ungrouped)),
   check: (f, value) => single(el('input', { type: 'checkbox', checked: Boolean(value) }), (input) => input.checked),
   lines: (f, value) => single(area(f, [value ?? []].flat().join('\n')), linesOf),
   json: (f, value) => single(area(f, JSON.stringify(value, null, 2) ?? '', { rows: 4, class: 'id' }), (input) => parseJSON(textOf(input))),

@@ -44,7 +44,7 @@ export function exactBytes(n) {
  * Removes the separators from a number such as 10,000. It leaves 1,5 alone, because that comma may be a decimal point.
  * @param {string} text
  */
-const ungrouped = (text) => text.replace(/^[1-9]\d{0,2}(?:[,_\s]\d{3})+(?!\d)/, (number) => number.replace(/\D/g, ''));
+export const ungrouped = (text) => text.replace(/^[1-9]\d{0,2}(?:[,_\s]\d{3})+(?!\d)/, (number) => number.replace(/\D/g, ''));
 
 /**
  * Reads a whole number as count writes it. Returns undefined for any other text.

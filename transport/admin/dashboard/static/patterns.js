@@ -11,6 +11,12 @@ function expressionOfOne(pattern) {
 export const expressionOf = (patterns) => patterns.map(expressionOfOne).join('|');
 
 /**
+ * Joins regular expressions. A flag such as (?i) would also apply to the following ones, so it is enclosed with its own.
+ * @param {string[]} expressions
+ */
+export const anyOf = (expressions) => expressions.map((one, i) => (i < expressions.length - 1 && /\(\?[imsU-]+\)/.test(one) ? `(?:${one})` : one)).join('|');
+
+/**
  * Reports whether a pattern was probably meant as a regular expression. As a pattern, it would select no channel.
  * @param {string} pattern
  */

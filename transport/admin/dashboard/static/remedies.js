@@ -18,5 +18,7 @@ const replacements = pages.flatMap(([commands, page]) => [
   [new RegExp(`\\b(?:run:?|see) innkeeper (?:${commands})\\b[^;,]*`, 'g'), `open ${page}`],
 ]);
 
+replacements.push([/(?<=a whole number, or )null(?= for none)/g, 'empty']); // a form sends null for an empty field
+
 /** @param {string} message */
 export const withPages = (message) => replacements.reduce((text, [phrase, page]) => text.replace(phrase, page), message);

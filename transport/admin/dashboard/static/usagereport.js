@@ -93,17 +93,23 @@ const mainRow = ({ rows }) => rows.filter((r) => r.scope === rows[0].scope).at(-
 const rowsOfCustomer = (rows, main) => rows.filter((r) => main?.scope !== 'account' || (r.accountIncarnation ?? main.incarnation) === main.incarnation);
 
 /**
+ * @param {{rows: any[]}} report
+ * @param {any} row
+ */
+const hasOtherIncarnations = ({ rows }, row) => rows.some((r) => r.scope === row.scope && r.incarnation !== row.incarnation);
+
+/**
  * Says whose figures a page shows, if its ID has been reused.
  * @param {any} report
  * @param {any} row
  * @param {boolean} earlier whether the row is that of an earlier customer
  */
 function reuseNotices(report, row, earlier) {
-  const omitsOthers = report.rows.some((/** @type {any} */ r) => r.scope === row.scope && r.incarnation !== row.incarnation);
+  const download = row.scope === 'account' ? 'and the download omits it too' : 'but the download has its rows, with a lower incarnation';
   return [
     earlier && `This ${report.id ? 'statement' : 'usage'} belongs to an earlier customer with this ID, whose account was deleted.`,
     row.app && row.deleted && 'This usage belongs to an app with this ID that was deleted.',
-    omitsOthers && `An earlier ${row.scope} had the same ID in this period. Its usage is not shown here, but the download has its rows, with a lower incarnation.`,
+    hasOtherIncarnations(report, row) && `An earlier ${row.scope} had the same ID in this period. Its usage is not shown here, ${download}.`,
   ].filter(Boolean).map((text) => el('p', { class: 'notice' }, text));
 }
 
@@ -429,9 +435,10 @@ export function usageReport(params, of, more, refused) {
 
   const download = () => downloadCSV(of.read, async () => {
     const { period, query, statement } = await selected();
-    const { periods = [] } = statement ?? mainRow(await readReport(query)) ?? {};
+    const report = statement ?? await readReport(query), row = mainRow(report), { periods = [] } = statement ?? row ?? {};
+    const customer = row?.scope === 'account' && hasOtherIncarnations(report, row) ? `&incarnation=${row.incarnation}` : '';
     const rows = periods.length > 1 ? '&rows=periods' : ''; // one row would give the last plan the usage of all
-    return { path: statement ? `${of.statements}?id=${statement.id}${rows}` : of.usage + query + rows, file: `usage-${of.id}-${timeIn(+period.start, period.zone).slice(0, 10)}` };
+    return { path: statement ? `${of.statements}?id=${statement.id}${rows}` : of.usage + query + customer + rows, file: `usage-${of.id}-${timeIn(+period.start, period.zone).slice(0, 10)}` };
   }, outcome);
 
   function end() {

@@ -138,7 +138,9 @@ export function statementRow(s, ofAll, current) {
 /** @param {string} id */
 function statementsOf(id) {
   const list = statementTable(false), outcome = el('p', { class: 'note bad', role: 'alert' });
-  const download = () => downloadCSV(look, () => ({ path: `${path('accounts', id, 'statements')}?rows=periods`, file: `statements-${id}` }), outcome);
+  /** @param {number} incarnation the file may be passed on to this customer, so it omits the earlier ones */
+  const download = (incarnation) => downloadCSV(look, () => ({ path: `${path('accounts', id, 'statements')}?rows=periods&incarnation=${incarnation}`, file: `statements-${id}` }), outcome);
+  let hasOwn = false, hasEarlier = false; // among the listed statements
   const footer = el('div', { class: 'controls' });
   async function load(after = '') {
     footer.replaceChildren(note('Loading…'));
@@ -148,7 +150,10 @@ function statementsOf(id) {
       list.node.hidden = !list.body.children.length;
       footer.replaceChildren(note(list.node.hidden && 'There are no statements yet. ',
         current && ['The current cycle is ', el('a', { href: link('account', { id }) }, daysOf(current)), '.']));
-      if (!list.node.hidden) footer.prepend(el('button', { type: 'button', onclick: download }, 'Download statements'));
+      hasOwn ||= statements.some((s) => !isOfEarlierCustomer(s, current));
+      hasEarlier ||= statements.some((s) => isOfEarlierCustomer(s, current));
+      if (hasEarlier) footer.append(note('To download a statement of an earlier customer, open it.'));
+      if (hasOwn) footer.prepend(el('button', { type: 'button', onclick: () => download(current?.incarnation ?? 1) }, 'Download statements'));
       if (next) footer.prepend(el('button', { type: 'button', onclick: () => load(next) }, 'Older statements'));
     } catch (e) {
       footer.replaceChildren(locked(e, () => load(after)));

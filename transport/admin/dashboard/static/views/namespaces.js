@@ -29,10 +29,10 @@ export const namespaces = (app) => collection({
   fields: () => withValuesInEffect([
     { name: 'id', label: 'Id', kind: 'text', hint: 'such as chat', needed: true, once: true, about: 'The part of a channel’s name before the first colon.' },
     { name: 'occupied_by', label: 'Occupied by', kind: 'choice', options: [['', 'subscribers (default)'], ['subscribers'], ['connections']] },
-    { name: 'vacated_delay', label: 'Vacated delay', kind: 'text', hint: 'such as 5s', about: 'How long a channel stays occupied after its last subscriber leaves.' },
-    { name: 'loss_grace', label: 'Loss grace', kind: 'text', hint: 'such as 75s', about: 'How long a channel waits for a client whose connection breaks.' },
+    { name: 'vacated_delay', label: 'Vacated delay', kind: 'duration', hint: 'such as 5s', about: 'How long a channel stays occupied after its last subscriber leaves.' },
+    { name: 'loss_grace', label: 'Loss grace', kind: 'duration', hint: 'such as 75s', about: 'How long a channel waits for a client whose connection breaks.' },
     { name: 'presence_members', label: 'Maximum presence members', kind: 'number', hint: 'such as 200' },
-    { name: 'persist', label: 'Keep messages on disk for', kind: 'text', hint: 'such as 72h', about: 'Stored messages survive a restart of all nodes.' },
+    { name: 'persist', label: 'Keep messages on disk for', kind: 'duration', hint: 'such as 72h', about: 'Stored messages survive a restart of all nodes.' },
     { name: 'mutable_messages', label: 'Messages can be updated, deleted and annotated', kind: 'check' },
   ]),
 });

@@ -19,7 +19,7 @@ export const usageLinks = (account, world) => section('Usage links', {}, collect
   about: 'A link shows this account’s usage, limits and statements to anyone who has it, and nothing else.',
   fields: [
     { name: 'name', label: 'Name', kind: 'text', hint: 'such as Finance team' },
-    { name: 'duration', label: 'Valid for', kind: 'text', hint: 'until it is revoked', about: 'Such as 12h or 30d.' },
+    { name: 'duration', label: 'Valid for', kind: 'duration', hint: 'until it is revoked', about: 'Such as 12h or 30d.' },
   ],
   columns,
   made: (/** @type {Token} */ t) => el('span', {}, ' Copy it now, because it is shown only once. If clients connect through a proxy, replace the host.', command(clientOrigin(world.summary) + t.page)),
