@@ -44,6 +44,10 @@ func TestChannelWaitsForDisconnectedClients(t *testing.T) {
 		}
 		if c.moved {
 			timers := s.Timers(now)
+			if timers == nil {
+				t.Errorf("%s: the channel waits for nobody", name)
+				continue
+			}
 			s = NewState("app", "chat", profile, Stamp{})
 			s.Restore(now, true)
 			s.InheritTimers(now, timers)
