@@ -235,6 +235,7 @@ type Read struct {
 	oldest serial.Stamp // with history: earlier publishes may have been removed for their age
 	nowMs  int64        // with history
 	byTime bool         // with history; see startsByTime
+	reach  int64        // with history; see SerialsReached
 }
 
 // Request returns the query that needs the page. Both results are nil if the Read is for a publish.

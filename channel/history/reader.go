@@ -207,7 +207,7 @@ func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 		until(serial.Parse(q.Until))
 	}
 	if q.EndMs > 0 {
-		until(r.boundOfTime(q.EndMs, asked.nowMs))
+		until(r.boundOfTime(max(q.EndMs, asked.reach), q.EndMs, asked.nowMs))
 	}
 	if span.Until.IsZero() && (q.Until != "" || q.EndMs > 0) {
 		return r.page(nil, false) // the range ends before all publishes

@@ -8,13 +8,17 @@ import (
 	"innkeeper/channel/serial"
 )
 
-// boundOfTime returns a stamp at which a read of the publishes up to a Unix time can end.
+// SerialsReached notes that the serials had reached a Unix time at the end of a history request, because they were ahead of the clock.
+func (r *Read) SerialsReached(ms int64) { r.reach = ms }
+
+// boundOfTime returns a stamp at which a read of the publishes up to endMs can end. reachedMs is what serials are known to have reached by then.
 //
 // After the clock has gone back, serials stay at its earlier time until it catches up, while publishes have the right time. Meanwhile, there
-// is no such bound. Afterwards, those publishes are the first after the usual bound, unless the channel also has some with the wrong time.
-func (r *reader) boundOfTime(endMs, nowMs int64) serial.Stamp {
+// is no such bound. Afterwards, reachedMs covers those publishes. If an earlier release has stored them, they are the first after the usual
+// bound, unless the channel also has some with the wrong time.
+func (r *reader) boundOfTime(reachedMs, endMs, nowMs int64) serial.Stamp {
 	withSlack := func(unixMs int64) serial.Stamp { return serial.Point(unixMs + serial.AheadTolerance.Milliseconds()) }
-	bound := withSlack(endMs)
+	bound := withSlack(reachedMs)
 	coversAll, serialsAreAhead := !r.upTo.IsZero() && !bound.Less(r.upTo), withSlack(nowMs).Less(r.upTo)
 	if coversAll || serialsAreAhead {
 		return r.upTo

@@ -202,7 +202,10 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		effects = a.state.Step(now, channel.Input{Kind: channel.InTick}, effects)
 	}
 	effects = a.state.EndBatch(effects)
-	t.partition.host.noteAssigned(a.state.History().Bounds().Last)
+	last := a.state.History().Bounds().Last
+	t.partition.host.noteAssigned(last)
+	t.partition.host.noteIfAhead(last, now.UnixMs)
+	t.partition.host.checkTime(now.UnixMs)
 	if expedite := t.partition.host.cfg.Expedite; expedite != nil && a.state.Status().Blocked {
 		expedite()
 	}

@@ -123,6 +123,10 @@ type Config struct {
 	Floor channel.Stamp
 	// Displaced follows the stamps that earlier processes assigned while those were ahead of the clock. It is at most Floor. Optional.
 	Displaced channel.Stamp
+	// Displacement is the cluster's record of such stamps. Optional.
+	Displacement Displacement
+	// CheckTime receives the time of publishes before they are stored, with locks held. It may block only if the clock has gone back. Optional.
+	CheckTime func(nowMs int64)
 	// Reserve receives the greatest stamp about once per second while that grows, for the Floor of the next start. It must not block. Optional.
 	Reserve func(channel.Stamp)
 	// Incarnation returns the label of an app's publishes. Forget must be called with the purge that changes it. Optional.

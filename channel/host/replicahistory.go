@@ -32,7 +32,9 @@ func (h *replicaHistory) Raise(since, floor replication.Offset) {
 func (h *replicaHistory) Append(m *frame.CopyPart) { h.append(m, h.host.cfg.Settings(m.App, m.Name)) }
 
 func (h *replicaHistory) append(m *frame.CopyPart, settings channel.Settings) *replicaChannel {
-	return h.add(m, settings, h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli())
+	unixMs := h.host.cfg.Clock.Now().UnixMilli()
+	h.host.checkTime(unixMs) // this node may have to deliver the publishes
+	return h.add(m, settings, h.host.elapsed(), unixMs)
 }
 
 func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {

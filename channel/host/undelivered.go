@@ -51,6 +51,7 @@ func (h *Host) saveCursor(app, name string, sent channel.Stamp) {
 // readPage performs a read. Only rules see the publishes that are stored only for them.
 func (t *term) readPage(r *history.Read, c frame.Position) (*history.Page, error) {
 	h := t.partition.host
+	h.extendEnd(r)
 	switch {
 	case h.cfg.Backlog == nil:
 	case r.ForRule():

@@ -25,6 +25,7 @@ import (
 	"innkeeper/cmd/node/internal/debugconsole"
 	"innkeeper/cmd/node/internal/delivery"
 	"innkeeper/cmd/node/internal/dialects"
+	"innkeeper/cmd/node/internal/displacement"
 	"innkeeper/cmd/node/internal/gatewaynode"
 	"innkeeper/cmd/node/internal/health"
 	"innkeeper/cmd/node/internal/logadapter"
@@ -145,9 +146,11 @@ func (b *boot) addChannels() error {
 	warnings := &debugconsole.TokenWarnings{Hub: b.console, Logger: b.env.Logger}
 	b.catalog.Keys.Warn.Store(new(warnings.Report))
 	b.group.Defer(b.console.Close)
+	displaced := displacement.New(b.view.Log)
+	b.group.Go(displaced.Run)
 	b.delivery = delivery.New(b.env, delivery.Config{
-		Console: b.console,
-		View:    b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
+		Console: b.console, Displacement: displaced, FloorMs: b.storage.Messages.Floor().UnixMs(),
+		View: b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
 	})
 	b.group.Go(b.delivery.Run)
 	b.brake = brake.New(b.env.CPU, b.view)
@@ -156,7 +159,7 @@ func (b *boot) addChannels() error {
 		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
 		Brake: b.brake, Rules: b.delivery.Messages, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console, AppOf: b.catalog.Apps.App,
 		Log: wrapped[host.Log](hooks.log, logadapter.ChannelLog{Store: store, Downtime: &coverage.Downtime{Log: b.view.Log}}), WrapOwner: hooks.owner,
-		UserConnected: b.accounting.Users.Collector.Note,
+		UserConnected: b.accounting.Users.Collector.Note, Displacement: displaced, CheckTime: b.delivery.SetBack.Check,
 	})
 	b.group.Go(b.plane.Shedder.Run, b.plane.Closures.Index.Run, b.plane.Closures.Removals.Run, b.plane.JobStates.Run)
 	b.group.Defer(b.plane.Close)

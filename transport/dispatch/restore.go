@@ -6,11 +6,16 @@ import (
 	"fmt"
 
 	"innkeeper/channel/event"
+	"innkeeper/channel/serial"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 )
 
 // Restores tracks which rules still owe their target a gap marker after a restore or a recovery (guarantee G18). With a nil Log, none does.
-type Restores struct{ Log tables.Log }
+type Restores struct {
+	Log   tables.Log
+	Clock *clock.Clock
+}
 
 // Due returns the restore that a rule has to report, if there is one. A rule that was created at run time after it has lost nothing.
 func (r Restores) Due(rule *Rule) (restore event.Restore, due bool) {
@@ -22,10 +27,18 @@ func (r Restores) Due(rule *Rule) (restore event.Restore, due bool) {
 		return restore, false
 	}
 	restore, err := event.DecodeRestore(latest.Value)
-	if err != nil || rule.Since > restore.TimeMs {
+	if err != nil || r.createdAfter(rule, restore) {
 		return event.Restore{}, false
 	}
 	return restore, true
+}
+
+// createdAfter reports whether a rule has certainly been created after a restore. A wrong date does not tell that.
+func (r Restores) createdAfter(rule *Rule, restore event.Restore) bool {
+	misdated := rule.Start.Corrected || serial.IsAhead(rule.Since, r.Clock.Now().UnixMilli())
+	// The order of events still shows it after the clock has reached that date. A Pusher webhook can begin before its creation.
+	precedesEvent := rule.Format != Pusher && rule.After < restore.Seq
+	return rule.Since > restore.TimeMs && !misdated && !precedesEvent
 }
 
 // Reported returns the row that Record has written, or the zero value.

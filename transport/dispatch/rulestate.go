@@ -30,6 +30,8 @@ type Start struct {
 	Pending bool  // Ms is not known yet, so the rule's messages wait
 	// Corrected is set if Ms replaces a start that had a date in the future. It then also applies to a rule with Rule.Since.
 	Corrected bool
+	// SerialMs is set if the clock had gone back when the rule began or was corrected. The rule's own serials have at least this Unix time.
+	SerialMs int64
 }
 
 // Version returns the rule without its State and Start, which change without interrupting its requests.

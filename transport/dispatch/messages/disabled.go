@@ -2,6 +2,7 @@ package messages
 
 import (
 	"slices"
+	"time"
 
 	"innkeeper/transport/dispatch"
 )
@@ -10,8 +11,8 @@ import (
 // that is Kept after it has run in this process, but its worker is stopped.
 
 // follow applies the State and the Start of the rule's latest version. app.mu is held.
-func (r *rule) follow(latest *dispatch.Rule) {
-	r.start.learn(latest)
+func (r *rule) follow(latest *dispatch.Rule, now time.Time) {
+	r.start.learn(latest, now)
 	wasDisabled := r.isDisabled()
 	r.state = latest.State
 	if wasDisabled && !r.isDisabled() {

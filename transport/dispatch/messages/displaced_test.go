@@ -2,9 +2,11 @@ package messages
 
 import (
 	"testing"
+	"time"
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/serial"
+	"innkeeper/transport/dispatch"
 )
 
 func TestOnlyDistantSerialsExcludeOlderPublishes(t *testing.T) {
@@ -15,5 +17,14 @@ func TestOnlyDistantSerialsExcludeOlderPublishes(t *testing.T) {
 		if got := withoutDisplaced([]*frame.Delivery{older, own}, sinceMs, nowMs); len(got) != want || got[want-1] != own {
 			t.Errorf("with serials that are %d ms ahead, the rule gets %d publishes, want the last %d", aheadMs, len(got), want)
 		}
+	}
+}
+
+func TestStartFollowsClusterTime(t *testing.T) {
+	cluster := time.Now().Add(time.Hour) // this node's clock is behind
+	r, start := &dispatch.Rule{Since: cluster.UnixMilli()}, newRuleStart()
+	start.learn(r, cluster)
+	if got, want := start.ms.Load(), cluster.Add(-sinceSlack).UnixMilli(); got != want {
+		t.Errorf("the rule starts at %d, want %d", got, want)
 	}
 }

@@ -123,7 +123,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 			next[i] = e.start(a, w, next[i])
 			started = started || next[i].source == channel.SourceOccupancy
 		}
-		next[i].follow(&rules[slices.IndexFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.Rule.ID })])
+		next[i].follow(&rules[slices.IndexFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.Rule.ID })], e.cfg.Clock.Now())
 	}
 	next = append(next, a.keep(rules)...)
 	released := a.releasedBy(next)

@@ -114,7 +114,11 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 		}
 	}
 	t.end, t.more = frame.SerialPosition(last), r.More
-	items := sink.Deliveries(withoutDisplaced(r.Deliveries, since, nowMs), t.split)
+	own := withoutDisplaced(r.Deliveries, since, nowMs)
+	if serialMs := j.start.serialMs.Load(); serialMs != 0 {
+		own = fromSerial(own, since, serialMs)
+	}
+	items := sink.Deliveries(own, t.split)
 	if gap && (!t.omitGap || len(items) == 0) {
 		marker := sink.Gap(t.channel, t.cursor, "")
 		marker.Rename(marker.ID + "-" + first) // a gap that has grown since it was accepted gets another ID
@@ -203,6 +207,22 @@ func withoutDisplaced(list []*frame.Delivery, since, nowMs int64) []*frame.Deliv
 	}
 	for i, d := range slices.Backward(list) {
 		if history.DisplacedPast(d, since, nowMs) {
+			return list[i+1:]
+		}
+	}
+	return list
+}
+
+// fromSerial omits the older publishes for a rule with dispatch.Start.SerialMs. Such a rule knows that its start and the times of displaced
+// publishes come from the same clock. A serial near the start is kept, because its owner may not have recorded a lower floor yet.
+func fromSerial(list []*frame.Delivery, since, serialMs int64) []*frame.Delivery {
+	for i, d := range slices.Backward(list) {
+		at := serial.Parse(d.Serial)
+		older := at.AheadOf(since) && at.UnixMs() < serialMs
+		if history.IsDisplaced(d) {
+			older = d.TimeMs < since
+		}
+		if older {
 			return list[i+1:]
 		}
 	}

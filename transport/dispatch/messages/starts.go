@@ -15,18 +15,23 @@ func StartsKey(app string) string { return app + "/starts" }
 type ruleStart struct {
 	known chan struct{} // closed when ms is set
 	ms    atomic.Int64
+
+	serialMs atomic.Int64 // see dispatch.Start.SerialMs
 }
 
 func newRuleStart() *ruleStart { return &ruleStart{known: make(chan struct{})} }
 
-// learn sets the start if the rule has it. A known start is only lowered, by a correction. app.mu is held.
-func (s *ruleStart) learn(r *dispatch.Rule) {
+// learn sets the start if the rule has it. A known start is only lowered, by a correction. now is cluster time. app.mu is held.
+func (s *ruleStart) learn(r *dispatch.Rule, now time.Time) {
+	if r.Start.SerialMs != 0 {
+		s.serialMs.Store(r.Start.SerialMs) // before the start is known
+	}
 	switch {
 	case r.Start.Pending:
 	case !s.isKnown():
 		s.ms.Store(r.Start.Ms)
 		if r.Since != 0 && !r.Start.Corrected {
-			s.ms.Store(SinceOf(r, time.Now()))
+			s.ms.Store(SinceOf(r, now))
 		}
 		close(s.known)
 	case r.Start.Corrected:

@@ -12,6 +12,8 @@ type decision struct {
 	Plan
 	facts *Facts
 	now   Now
+
+	replaced map[string]int64 // the starts that it has corrected, by correctionName
 }
 
 // Decide returns the plan for an app. It is pure, and does not modify the facts.

@@ -88,6 +88,10 @@ type Facts struct {
 	SeqAtBoot       uint64 // separates the app's events before that from later ones; needed only for webhooks, until the phase CaughtUp
 	LastSeq         uint64 // of the partition log
 	FileCommittedMs int64  // when the file in effect was committed, in cluster time, or 0; needed only if Settled
+
+	SetBack      SetBackFact
+	FloorMs      int64 // this process assigns no serial with a lower Unix time
+	AheadUntilMs int64 // follows all serials that were ever ahead of the clock, or 0
 }
 
 // Now is one instant on three clocks.

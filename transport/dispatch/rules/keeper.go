@@ -62,6 +62,10 @@ type Config struct {
 	Dir    string
 	Clock  *clock.Clock
 	Logger *slog.Logger
+	// SetBack, FloorMs and AheadUntilMs supply the Facts with these names. They are optional.
+	SetBack      *SetBack
+	FloorMs      int64
+	AheadUntilMs func() int64
 }
 
 // Keeper supplies the engines with the rules of all apps. It is safe for concurrent use.
@@ -101,6 +105,9 @@ type deadline struct {
 
 // New returns a Keeper that serves no rules before the first Update.
 func New(c Config) *Keeper {
+	if c.SetBack == nil {
+		c.SetBack = LoadSetBack(c.Dir, c.Clock, c.Logger)
+	}
 	earlier := func(a, b deadline) bool { return a.at.Before(b.at) || a.at.Equal(b.at) && a.app < b.app }
 	return &Keeper{
 		Index: newIndex(), cfg: c, bootedMs: c.Clock.Now().UnixMilli(), wake: wakeup.New(), watch: clockWatch{time.Now(), c.Clock.Now().UnixMilli()},
@@ -241,6 +248,7 @@ func (k *Keeper) decide(apps []string, b *batch) *batch {
 		plan := Decide(f, now)
 		k.remember(&f, &plan, b)
 		durable = durable || plan.Durable
+		k.cfg.SetBack.watch(plan.Memory.starts.latestMs)
 		if f.Changed || !slices.EqualFunc(f.Memory.rules, plan.Rules, sameDecision) {
 			changes = append(changes, change{id, plan.Rules})
 		}
@@ -265,6 +273,11 @@ func (k *Keeper) facts(id string, b *batch) Facts {
 	f := Facts{
 		Changed: b.changed || s == nil, Phase: k.phase, Leads: k.leads,
 		BootedMs: k.bootedMs, LastSeq: k.cfg.Log.LastSeq(), FileCommittedMs: b.fileCommittedMs,
+	}
+	f.SetBack, _ = k.cfg.SetBack.read()
+	f.FloorMs = k.cfg.FloorMs
+	if k.cfg.AheadUntilMs != nil {
+		f.AheadUntilMs = k.cfg.AheadUntilMs()
 	}
 	if s != nil {
 		f.App, f.Memory = s.app, s.memory

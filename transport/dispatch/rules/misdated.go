@@ -2,8 +2,6 @@ package rules
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"innkeeper/transport/dispatch"
@@ -24,16 +22,32 @@ type datedRule struct {
 }
 
 // correctionName is the name of a rule's corrected start in the row. It does not apply to a later rule with the same ID.
-func correctionName(r *dispatch.Rule) string { return fmt.Sprint(startName(r), " ", r.Since) }
+func correctionName(r *dispatch.Rule) string { return versionedName(startName(r), r.Since) }
+
+func versionedName(name string, since int64) string { return fmt.Sprint(name, " ", since) }
 
 // inCluster converts an earlier reading of the local clock by its monotonic part.
 func (d *decision) inCluster(local time.Time) time.Time {
 	return d.now.Cluster.Add(local.Sub(d.now.Local))
 }
 
+// notAfterSetBack returns the earlier of a cluster time and the one to which the clock has gone back.
+func (d *decision) notAfterSetBack(t time.Time) time.Time {
+	if ms := d.facts.SetBack.ToMs; ms != 0 && ms < t.UnixMilli() {
+		return time.UnixMilli(ms)
+	}
+	return t
+}
+
+// isAhead reports whether a start is in the future, or was when the clock went back.
+func (d *decision) isAhead(startMs int64) bool {
+	return startMs > d.notAfterSetBack(d.now.Cluster).UnixMilli()
+}
+
 // isMisdated reports whether a start is in the future. Until the facts are settled, this node's clock may be the wrong one.
 func (d *decision) isMisdated(startMs int64) bool {
-	ahead := startMs > d.now.Cluster.UnixMilli()
+	ahead := d.isAhead(startMs)
+	d.Memory.starts.latestMs = max(d.Memory.starts.latestMs, startMs)
 	d.Unsettled = d.Unsettled || ahead && !d.facts.Settled
 	return ahead && d.facts.Settled
 }
@@ -59,13 +73,14 @@ func (d *decision) correctSince(recorded, proposed starts) {
 			startMs = own.correctedMs
 		}
 		if d.isMisdated(startMs) {
-			own.correctedMs = messages.SinceOf(r, d.inCluster(own.served))
+			d.noteReplaced(name, startMs)
+			own.correctedMs = max(messages.SinceOf(r, d.notAfterSetBack(d.inCluster(own.served))), 1)
+			startMs = own.correctedMs
 		}
 		if own.correctedMs != 0 {
 			r.Start, proposed[name] = dispatch.Start{Ms: own.correctedMs, Corrected: true}, own.correctedMs
-		} else if startMs > d.now.Cluster.UnixMilli() {
-			r.Start.Pending = true // the row may have a correction that this node has not applied yet
 		}
+		r.Start.Pending = !d.facts.Settled && d.isAhead(startMs) // the row may have a correction that this node has not applied yet
 		dated[name] = own
 	}
 	d.Memory.starts.dated = dated
@@ -89,6 +104,6 @@ func (k *Keeper) checkClock() bool {
 	if !k.watch.wentBack(time.Now(), k.cfg.Clock.Now().UnixMilli()) {
 		return false
 	}
-	k.redecide(&batch{}, func() []string { return slices.Sorted(maps.Keys(k.apps)) })
+	k.redecideAll()
 	return true
 }

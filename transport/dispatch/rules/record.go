@@ -38,10 +38,14 @@ func (k *Keeper) Run(ctx context.Context) {
 	for {
 		k.redecide(&batch{}, k.dueApps)
 		k.storeFiles()
-		wake, next := k.wake, time.Time{}
-		if err := k.settle(ctx); err != nil {
+		wake, setBack, next := k.wake, k.cfg.SetBack.wake, time.Time{}
+		err := k.settleSetBack(ctx)
+		if err == nil {
+			err = k.settle(ctx)
+		}
+		if err != nil {
 			k.cfg.Logger.Debug("cannot record the starts of rules in the partition log; retrying", "err", err)
-			wake, next = nil, time.Now().Add(retryPause)
+			wake, setBack, next = nil, nil, time.Now().Add(retryPause)
 		} else {
 			next = k.nextDeadline()
 		}
@@ -52,6 +56,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		for hasWork := false; !hasWork; {
 			select {
 			case <-wake:
+				hasWork = true
+			case <-setBack:
 				hasWork = true
 			case <-due:
 				hasWork = true
@@ -97,9 +103,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 	if len(b.settledAt) == 0 {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, logTimeout)
-	defer cancel()
-	if err := errors.Join(k.cfg.Clock.WaitSettled(waiting), k.cfg.Node.Settled(waiting)); err != nil {
+	if err := k.awaitSettled(ctx); err != nil {
 		return err
 	}
 	k.redecide(b, func() []string {
@@ -107,6 +111,12 @@ func (k *Keeper) settle(ctx context.Context) error {
 		return slices.Sorted(maps.Keys(b.settledAt))
 	})
 	return k.write(ctx, b.writes)
+}
+
+func (k *Keeper) awaitSettled(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	return errors.Join(k.cfg.Clock.WaitSettled(ctx), k.cfg.Node.Settled(ctx))
 }
 
 func (k *Keeper) unsettledRows() map[string]rowVersions {

@@ -33,6 +33,10 @@ func startsInRow(r *dispatch.Rule) bool {
 type startMemory struct {
 	rules map[string]servedRule // by startName
 	dated map[string]datedRule  // by correctionName
+	// bounds has dispatch.Start.SerialMs, which may be 0, by correctionName.
+	bounds map[string]int64
+	// latestMs is the latest start that the decision has compared with the clock.
+	latestMs int64
 	// pruned is set once the row has had only the latest rules. The node then removes no more, because nodes whose files differ would undo
 	// each other's writes forever.
 	pruned bool
@@ -51,8 +55,12 @@ func (d *decision) decideStarts() {
 	var recorded starts
 	hasRow := json.Unmarshal(f.Starts.Value, &recorded) == nil
 	d.noteServed()
+	m.latestMs = 0
 	proposed, pending := starts{}, false
 	for name, r := range m.rules {
+		if r.start.Pending && d.isMisdated(recorded[name]) {
+			d.noteReplaced(versionedName(name, 0), recorded[name])
+		}
 		if r.start.Pending && f.Settled {
 			r.start = dispatch.Start{}
 			if hasRow {
@@ -61,7 +69,10 @@ func (d *decision) decideStarts() {
 			m.rules[name] = r
 		}
 		if d.isMisdated(r.start.Ms) {
-			r.start = dispatch.Start{Ms: max(d.inCluster(r.served).Add(-startSlack).UnixMilli(), 0), Corrected: r.since == 0}
+			if r.since == 0 {
+				d.noteReplaced(versionedName(name, 0), r.start.Ms)
+			}
+			r.start = dispatch.Start{Ms: max(d.notAfterSetBack(d.inCluster(r.served)).Add(-startSlack).UnixMilli(), 0), Corrected: r.since == 0}
 			m.rules[name] = r
 		}
 		proposed[name], pending = r.start.Ms, pending || r.start.Pending
@@ -75,6 +86,7 @@ func (d *decision) decideStarts() {
 		}
 	}
 	d.correctSince(recorded, proposed)
+	d.decideBounds(recorded, proposed)
 	m.pruned = m.pruned && !f.Changed && len(m.rules) == len(f.Memory.starts.rules)
 	// A broken rule may have lost its source, and an app that this node lacks may be in another node's file.
 	hasBroken := slices.ContainsFunc(d.Rules, func(r dispatch.Rule) bool { return r.State == dispatch.Broken })
@@ -152,6 +164,9 @@ func (recorded starts) next(proposed starts, prune bool) starts {
 	}
 	for name, ms := range proposed {
 		next[name] = recorded.lowered(name, ms)
+		if isBoundName(name) { // a position has no slack
+			next[name] = min(next[name], ms)
+		}
 	}
 	return next
 }

@@ -123,7 +123,7 @@ var Shared = map[string]string{
 
 	"table:certificates": noAppData, "table:full-disks": noAppData, "table:member-attributes": noAppData, "table:replicas": noAppData,
 	"table:message-store": noAppData, "table:sessions": noAppData, "table:versions": noAppData,
-	"table:recovery": noAppData,
+	"table:recovery": noAppData, "table:serials-ahead": noAppData,
 
 	"frame:frameFloors":   "holds one seq per app ID, which must never decrease",
 	"frame:frameBacklogs": noAppData, "frame:frameTimelines": noAppData,

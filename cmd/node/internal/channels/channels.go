@@ -42,6 +42,9 @@ const slowClientBytes = 64 << 10
 type Config struct {
 	// UserConnected is gateway.Config.UserConnected.
 	UserConnected func(app, user string)
+	// Displacement and CheckTime are as in host.Config.
+	Displacement host.Displacement
+	CheckTime    func(nowMs int64)
 
 	View      *clusterview.View
 	Regional  *routing.Regional
@@ -121,7 +124,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 		Archive: cfg.Storage.Archive(), Backlog: cfg.Storage.Messages, Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules,
 		Settings: withClosures(cfg.Settings.Of, p.Closures.Index), AwaitSettings: view.Tables.WaitCurrent,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(), Reserve: cfg.Storage.Messages.Reserve,
-		Displaced: cfg.Storage.Messages.Reserved(),
+		Displaced: cfg.Storage.Messages.Reserved(), Displacement: cfg.Displacement, CheckTime: cfg.CheckTime,
 
 		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient, Wakes: wakes{jobs.log},
 		Admission: admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,

@@ -35,6 +35,7 @@ var ungated = map[string]string{
 	"table:active-user-counts": "it is written only while protocol.ActiveUsers is active",
 	"table:dead-letters":       "a row is added only while protocol.DeadLetters is in effect, and quotes no message while a rollback is possible",
 	"table:removed-users":      "a row is added only while protocol.RemovedUsers is active",
+	"table:serials-ahead":      "it only makes its readers more cautious, and the previous release keeps the row without reading it",
 }
 
 // leaves lists the paths of the tagged fields of a struct.

@@ -17,6 +17,7 @@ import (
 	"innkeeper/cmd/node/internal/channels"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/displacement"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/backend/hook"
@@ -40,6 +41,9 @@ type Config struct {
 	Console  *console.Hub
 	// Events is the partition log as the dispatcher sees it.
 	Events dispatch.EventLog
+	// FloorMs is rules.Facts.FloorMs.
+	FloorMs      int64
+	Displacement *displacement.Record
 }
 
 // Delivery is needed by the data plane and also reads from it, so Bind must be called before the cluster starts.
@@ -47,6 +51,7 @@ type Delivery struct {
 	Lifecycle *rules.Lifecycle
 	Messages  *messages.Engine
 	Hooks     *hook.Set
+	SetBack   *rules.SetBack
 
 	// These are set by Bind.
 	Rules      *rules.Keeper
@@ -64,7 +69,7 @@ type Delivery struct {
 // New returns a Delivery that serves no rules yet.
 func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
-	d := &Delivery{env: env, cfg: cfg}
+	d := &Delivery{env: env, cfg: cfg, SetBack: rules.LoadSetBack(rulesDir(env), view.Clock, env.Logger)}
 	d.Lifecycle = &rules.Lifecycle{
 		Of: d.hasLifecycle, AppsAPI: env.Config.Auth.AppsAPI,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
@@ -96,13 +101,9 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	if err != nil {
 		return err
 	}
-	dir := env.Config.Node.DataDir
-	if env.Config.Node.IsGateway() {
-		dir = ""
-	}
 	d.Rules = rules.New(rules.Config{
 		Node: node{d}, Log: view.Log, EventLog: d.cfg.Events, Events: d.Dispatcher, Messages: d.Messages, Hooks: d.Hooks, Lifecycle: d.Lifecycle,
-		Dir: dir, Clock: view.Clock, Logger: env.Logger,
+		Dir: rulesDir(env), Clock: view.Clock, Logger: env.Logger, SetBack: d.SetBack, FloorMs: d.cfg.FloorMs, AheadUntilMs: d.cfg.Displacement.EndMs,
 	})
 	var configured []string // the reconciler adds the stored apps
 	for _, app := range env.Live.Apps() {
@@ -203,4 +204,12 @@ func (c *localChannels) SentOnDisk(app, name string) string { return c.host.Sent
 
 func (c *localChannels) Counted(part uint32, epoch uint64, app, name string, counts frame.Counts) {
 	c.host.Counted(part, epoch, app, name, counts)
+}
+
+// rulesDir returns rules.Config.Dir.
+func rulesDir(env *component.Env) string {
+	if env.Config.Node.IsGateway() {
+		return ""
+	}
+	return env.Config.Node.DataDir
 }

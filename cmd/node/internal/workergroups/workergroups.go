@@ -11,6 +11,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/displacement"
 	"innkeeper/cmd/node/internal/netaddr"
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/raftstore"
@@ -52,6 +53,7 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 	view := cfg.View
 	jobAPI := &jobs.API{
 		Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
+		AheadAtRestore: displacement.New(view.Log).AheadAtRestore,
 	}
 	s := workerapi.New(workerapi.Config{
 		Histories: jobAPI, Recording: func(app string) workerapi.Recording { return recordingOf(cfg.App(app)) },

@@ -50,6 +50,8 @@ type API struct {
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
 	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)
+	// AheadAtRestore reports whether serials were ahead of the clock at the time of the latest restore. It may be nil.
+	AheadAtRestore func(restoreMs int64) bool
 
 	reserve  reserve
 	erasures erasures

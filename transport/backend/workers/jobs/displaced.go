@@ -22,6 +22,18 @@ func (a *API) lastBefore(ctx context.Context, app, channel, latest string, ms in
 	if ms <= 1 || !a.isDisplaced(latest, ms) {
 		return "", nil
 	}
+	return a.readLastBefore(ctx, app, channel, ms)
+}
+
+// lastOfBackup is lastBefore for the time of a restore. It also works after the clock has caught up.
+func (a *API) lastOfBackup(ctx context.Context, app, channel, latest string, restoreMs int64) (string, error) {
+	if a.AheadAtRestore != nil && a.AheadAtRestore(restoreMs) {
+		return a.readLastBefore(ctx, app, channel, restoreMs)
+	}
+	return a.lastBefore(ctx, app, channel, latest, restoreMs)
+}
+
+func (a *API) readLastBefore(ctx context.Context, app, channel string, ms int64) (string, error) {
 	q := frame.History{After: serial.Point(ms - 1).Position(), EndMs: ms - 1, Backwards: true, Limit: 1, Raw: true}
 	page, err := a.Gateway.Channels().History(ctx, app, channel, q)
 	if err != nil || len(page.Deliveries) == 0 {

@@ -26,7 +26,7 @@ func (a *API) failRestored(ctx context.Context, id *auth.Identity, opening strin
 	if err != nil {
 		return explain(err)
 	}
-	last, err := a.lastBefore(ctx, id.App, job.Channel, latest, restored.UntilMs)
+	last, err := a.lastOfBackup(ctx, id.App, job.Channel, latest, restored.UntilMs)
 	if err != nil {
 		return explain(err)
 	}
