@@ -133,6 +133,21 @@ func besideABacklog(t *testing.T, test func(a *nodetest.App, clock *skewedClock,
 	}
 }
 
+// awaitAtLeastOnce is like await, but allows the repeats that a restart can cause.
+func (b *inbox) awaitAtLeastOnce(a *nodetest.App, want []string) {
+	a.T.Helper()
+	want = slices.Sorted(slices.Values(want))
+	check := func() error {
+		if got, gaps := b.received(); !slices.Equal(slices.Compact(got), want) || gaps > 0 {
+			return fmt.Errorf("the target has %d gap items and %v, want %v", gaps, got, want)
+		}
+		return nil
+	}
+	a.Eventually("the messages are delivered", check)
+	time.Sleep(20 * time.Second)
+	a.Must(check())
+}
+
 func TestBootWithAnEarlyDateAddsNoBacklogToARule(t *testing.T) {
 	besideABacklog(t, func(a *nodetest.App, clock *skewedClock, later *inbox, add func()) {
 		publishTexts(a, "backlog", 2, 2)
@@ -147,7 +162,7 @@ func TestBootWithAnEarlyDateAddsNoBacklogToARule(t *testing.T) {
 		clock.restart(a, 0)
 		own = append(own, publishTexts(a, "after", 2, 2)...)
 		later.setDown(false)
-		later.await(a, own)
+		later.awaitAtLeastOnce(a, own)
 	})
 }
 
@@ -163,7 +178,7 @@ func TestNewRuleReceivesNoMisdatedBacklog(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		clock.restart(a, 0)
 		later.setDown(false)
-		later.await(a, own)
+		later.awaitAtLeastOnce(a, own)
 	})
 }
 

@@ -5,7 +5,7 @@ package displacement
 import (
 	"slices"
 
-	"innkeeper/channel/serial"
+	"innkeeper/channel"
 )
 
 const (
@@ -24,7 +24,9 @@ type span struct {
 }
 
 // includes allows for the differences between clocks, and for publishes just before the span was noticed.
-func (s span) includes(ms int64) bool { return !serial.IsAhead(s.FromMs, ms) && ms <= s.UntilMs }
+func (s span) includes(ms int64) bool {
+	return s.FromMs-channel.AheadTolerance.Milliseconds() <= ms && ms <= s.UntilMs
+}
 
 // spans are ordered and do not overlap.
 type spans []span
