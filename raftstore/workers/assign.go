@@ -62,6 +62,10 @@ func (g *group) next(nowMs int64) (t *task, w *worker) {
 
 // choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials while the channel has a
 // healthy alternative. Otherwise, other channels are as likely to be the cause, and a few bad ones must not stop this one.
+//
+// If b workers fail every job, and a job takes f to fail, a new working channel reaches a working worker with spare capacity within
+// 2^b s + 2(b+1)(f + 0.25 s). Unless the group triesFailingWorkers, it can also wait for a trial. TestWorkingChannelGetsAFreePlace checks
+// the bound for up to three such workers, and up to 40 channels that have been failing for five minutes.
 func (g *group) choose(t *task, nowMs int64) (best *worker) {
 	kind := t.kind()
 	trialsOnly := g.hasHealthyWorker(t)

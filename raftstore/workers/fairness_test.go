@@ -67,7 +67,7 @@ func (m *mix) pass(d time.Duration) {
 	}
 }
 
-// bound is that of the manual. The channel tries each bad worker at most once, with a doubling backoff. Each try can first wait for a
+// bound is stated at group.choose. The channel tries each bad worker at most once, with a doubling backoff. Each try can first wait for a
 // failing job to leave its place.
 func (m *mix) bound() time.Duration {
 	tries := time.Duration(m.badWorkers + 1)
