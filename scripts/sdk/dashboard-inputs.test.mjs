@@ -254,6 +254,7 @@ test('fields accept what the dashboard prints, and errors name pages', async () 
   await press('Create');
   await page.getByText('Created namespace long').waitFor();
   assert.equal((await ask('GET', 'apps/demo/namespaces/long')).persist, '1000h0m0s');
+  await page.getByRole('cell', { name: '1000h', exact: true }).waitFor();
 
   await open('apps?account=nobody');
   await press('Create');

@@ -220,7 +220,7 @@ function modeError({ name, modes = ['subscribe'] }) {
 export async function openChat(channel, onChange, options = {}) {
   const { question = 'question', cancel = 'cancel', events, group, jobStates = true, limit = 100, signal, onError = console.error } = options;
   if (typeof onChange !== 'function') throw new TypeError('openChat needs a channel and a function: openChat(channel, (turns) => render(turns))');
-  if (!Number.isInteger(limit) || limit < 1) throw new RangeError(`the option limit is ${limit}; it must be a whole number from 1`);
+  if (!Number.isInteger(limit) || limit < 1) throw new RangeError(`the option limit is the ${typeof limit} ${limit}; it must be a whole number from 1`);
   if (events !== undefined && !Array.isArray(events)) throw new TypeError(`the option events is ${events}; it must be a list of names, such as ['agent']`);
   signal?.throwIfAborted();
   const connection = channel.client?.connection;

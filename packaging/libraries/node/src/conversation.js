@@ -355,7 +355,7 @@ export class Conversation {
    */
   async #history(turn, limit, published) {
     if (!Number.isInteger(limit) || limit < 1 || limit > MAX_TURNS) {
-      throw new RangeError(`the option limit is ${limit}; it must be a whole number from 1 to ${MAX_TURNS}`);
+      throw new RangeError(`the option limit is the ${typeof limit} ${limit}; it must be a whole number from 1 to ${MAX_TURNS}`);
     }
     const request = { token: this.#run.assignment.token, before: turn.item.serial, names: this.#names, cancel: this.#cancel, limit, published };
     return historyOf(await this.#run.environment.turns(request, turn.controller.signal));

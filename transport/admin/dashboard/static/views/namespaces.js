@@ -19,12 +19,18 @@ async function withValuesInEffect(fields) {
   return fields.map((f) => (values.has(inherited[f.name]) ? { ...f, hint: `${values.get(inherited[f.name])}, from the configuration` } : f));
 }
 
+/**
+ * Leaves out the zeros at the end of a duration in Go's format, such as 720h0m0s.
+ * @param {string | undefined} duration
+ */
+const brief = (duration) => duration?.replace(/(?<=\dh)0m0s$|(?<=\dm)0s$/, '');
+
 const stores = (n) => Boolean(n.persist || n.persist_messages || n.persist_bytes || n.persist_last);
 
 export const namespaces = (app) => collection({
   where: path('apps', app, 'namespaces'), one: 'namespace',
   about: 'A namespace overrides settings for channels whose names start with its ID and a colon. Empty fields use the node’s configuration.',
-  columns: [['Namespace', (n) => name(`${n.id}:`)], ['Occupied by', (n) => visible(n.occupied_by ?? 'subscribers')], ['Vacated delay', (n) => visible(n.vacated_delay ?? '–')], ['Presence members', (n) => visible(n.presence_members ?? '–'), 'minor'], ['Mutable messages', (n) => (n.mutable_messages ? 'yes' : 'no'), 'minor'], ['On disk', (n) => visible(n.persist ?? (stores(n) ? 'yes' : 'no'))]],
+  columns: [['Namespace', (n) => name(`${n.id}:`)], ['Occupied by', (n) => visible(n.occupied_by ?? 'subscribers')], ['Vacated delay', (n) => visible(brief(n.vacated_delay) ?? '–')], ['Presence members', (n) => visible(n.presence_members ?? '–'), 'minor'], ['Mutable messages', (n) => (n.mutable_messages ? 'yes' : 'no'), 'minor'], ['On disk', (n) => visible(brief(n.persist) ?? (stores(n) ? 'yes' : 'no'))]],
   loses: (n) => `Its settings are lost, and its channels use the node’s configuration.${stores(n) ? ' Their stored history is hidden, and new messages are not stored.' : ''}`,
   fields: () => withValuesInEffect([
     { name: 'id', label: 'Id', kind: 'text', hint: 'such as chat', needed: true, once: true, about: 'The part of a channel’s name before the first colon.' },
