@@ -48,19 +48,42 @@ func (s *Service) ofAnyRule(get, op control.Op) control.Op {
 	}
 }
 
-// lettersOf returns the letters of a request's rule, the oldest message first.
-func (s *Service) lettersOf(r *control.Request) []deadletter.Letter {
-	list := slices.DeleteFunc(s.c.Letters.OfApp(r.Path("app")), func(l deadletter.Letter) bool { return l.Rule != r.Path("rule") })
+// ofRule keeps the letters of a rule, the oldest message first.
+func ofRule(list []deadletter.Letter, rule string) []deadletter.Letter {
+	list = slices.DeleteFunc(list, func(l deadletter.Letter) bool { return l.Rule != rule })
 	slices.SortStableFunc(list, func(a, b deadletter.Letter) int { return a.Published().Compare(b.Published()) })
 	return list
 }
 
-func (s *Service) deadLetters(r *control.Request) (_ any, err error) {
+// pageOfLetters returns a page of a rule's letters, and the cursor of the next one. Without paging, the oldest message is first.
+func pageOfLetters(store *deadletter.Store, app, rule string, q paging.Query) (page []deadletter.Letter, next string) {
+	if q == (paging.Query{}) {
+		return ofRule(store.OfApp(app), rule), ""
+	}
+	for l := range store.ByID(app, q.Matches) {
+		if l.Rule != rule {
+			continue
+		}
+		if q.Limit > 0 && len(page) == q.Limit {
+			return page, page[q.Limit-1].ID()
+		}
+		page = append(page, l)
+	}
+	return page, ""
+}
+
+func (s *Service) deadLetters(r *control.Request) (any, error) {
+	q, err := r.Paging()
+	if err != nil {
+		return nil, err
+	}
 	if err := s.c.Letters.Sync(r.Context()); err != nil {
 		return nil, err
 	}
+	page, next := pageOfLetters(s.c.Letters, r.Path("app"), r.Path("rule"), q)
+	r.SetNext(next)
 	list := []shownLetter{}
-	for _, l := range s.lettersOf(r) {
+	for _, l := range page {
 		s.c.Letters.Redact(&l) // its owner may not have done that yet
 		list = append(list, shownLetter{
 			ID: l.ID(), Channel: l.Channel, Message: l.Item, Reason: l.Reason, Resending: l.Resend,
@@ -68,19 +91,30 @@ func (s *Service) deadLetters(r *control.Request) (_ any, err error) {
 			Response: shownError(r, l.Response.Text), ResponseTime: time.UnixMilli(l.Response.TimeMs).UTC(),
 		})
 	}
-	if paging.Requested(r.Query()) {
-		list, err = control.Page(r, list, func(l shownLetter) string { return l.ID })
+	return map[string]any{"dead_letters": list}, nil
+}
+
+// selection is the body of a request that changes letters. Exactly one field must be set.
+type selection struct {
+	ID      string `json:"id"`
+	Channel string `json:"channel"`
+	All     bool   `json:"all"`
+}
+
+// lettersIn returns the selected letters of all rules of an app.
+func (in selection) lettersIn(store *deadletter.Store, app string) []deadletter.Letter {
+	switch {
+	case in.All:
+		return store.OfApp(app)
+	case in.Channel != "":
+		return store.OfChannel(app, in.Channel)
 	}
-	return map[string]any{"dead_letters": list}, err
+	return slices.Collect(store.ByID(app, func(id string) bool { return id == in.ID }))
 }
 
 // selectLetters returns the letters that the body of a request names.
 func (s *Service) selectLetters(r *control.Request) ([]deadletter.Letter, error) {
-	var in struct {
-		ID      string `json:"id"`
-		Channel string `json:"channel"`
-		All     bool   `json:"all"`
-	}
+	var in selection
 	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
@@ -91,7 +125,7 @@ func (s *Service) selectLetters(r *control.Request) ([]deadletter.Letter, error)
 	if err := s.c.Letters.Sync(r.Context()); err != nil {
 		return nil, err
 	}
-	list := slices.DeleteFunc(s.lettersOf(r), func(l deadletter.Letter) bool { return !in.All && l.ID() != in.ID && l.Channel != in.Channel })
+	list := ofRule(in.lettersIn(s.c.Letters, r.Path("app")), r.Path("rule"))
 	if len(list) == 0 && !in.All {
 		return nil, &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
 			"rule %q has no dead letter for %.200q; to list them, run innkeeper rules dead-letters", r.Path("rule"), named)}
