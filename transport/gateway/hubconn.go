@@ -29,6 +29,10 @@ func (h *hubConn) Describe() (clientID, remote string) {
 
 func (h *hubConn) Users() []string { return h.g.users.of(h.conn()) }
 
+func (h *hubConn) HasUser(clientID string) bool {
+	return h.Identity().ClientID == clientID || h.g.users.index.has(h.conn(), clientID)
+}
+
 func (h *hubConn) Replaces() uint64 {
 	if h.inherited == nil {
 		return 0

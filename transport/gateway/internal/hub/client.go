@@ -55,6 +55,8 @@ type Connection interface {
 	Describe() (clientID, remote string)
 	// Users returns a new slice with the client IDs of all users that the connection belongs to.
 	Users() []string
+	// HasUser reports whether Users has a client ID, without allocating.
+	HasUser(clientID string) bool
 	// Replaces returns the ConnectionHash of the client's previous connection if that could not be resumed, and otherwise 0.
 	Replaces() uint64
 	// Disconnect closes the connection and asks the client to reconnect. The connection later calls Hub.Closed on its own goroutine.

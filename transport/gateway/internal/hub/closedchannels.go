@@ -48,9 +48,27 @@ func usersOf(c *Client, s Subscription) []string {
 	return users
 }
 
+// attachmentsOf returns a new slice with the attachments for which usersOf has a user, or with all if that is empty.
+func attachmentsOf(all []*Attachment, user string) (own []*Attachment) {
+	if user == "" {
+		return slices.Clone(all)
+	}
+	for _, a := range all {
+		options := a.granted.Options
+		enters := options != nil && options.Enter != nil && options.Enter.ClientID == user
+		if enters || a.conn.connection().HasUser(user) {
+			own = append(own, a)
+		}
+	}
+	return own
+}
+
 // DetachAll ends the attachments to a channel that Config.Closed already refuses, and waits for that. The shard checks each attach too, so
 // a concurrent one is either refused or ended here. Unless user is empty, only that user's attachments are checked.
 func (h *Hub) DetachAll(app, channel, user string) {
+	if user != "" && h.cfg.Closed.UserRefusal(app, channel, user) == nil { // admitted again
+		return
+	}
 	hash := ring.Hash(app, channel)
 	s := h.shardOf(hash)
 	s.inspect(func() {
@@ -58,10 +76,7 @@ func (h *Hub) DetachAll(app, channel, user string) {
 		if ch == nil {
 			return
 		}
-		for _, a := range slices.Clone(ch.attachments) {
-			if user != "" && !slices.Contains(usersOf(a.conn, a.granted), user) {
-				continue
-			}
+		for _, a := range attachmentsOf(ch.attachments, user) {
 			if err := closedTo(h.cfg, a.conn, a.key, a.granted); err != nil {
 				s.attacher.fail(a, dialect.Detached{Err: err, Permanent: true}, false)
 			}

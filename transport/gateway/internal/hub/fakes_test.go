@@ -272,6 +272,7 @@ func (c *fakeConn) Resolve(slot hub.Slot, r dialect.Result) bool {
 
 func (c *fakeConn) Identity() *auth.Identity             { c.calls.Add(1); return &auth.Identity{App: app} }
 func (c *fakeConn) Users() []string                      { c.calls.Add(1); return []string{"user"} }
+func (c *fakeConn) HasUser(id string) bool               { c.calls.Add(1); return id == "user" }
 func (c *fakeConn) Describe() (clientID, remote string)  { c.calls.Add(1); return "user", "address" }
 func (c *fakeConn) Replaces() uint64                     { return 0 }
 func (c *fakeConn) AttachmentFailed()                    { c.calls.Add(1) }
