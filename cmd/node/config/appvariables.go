@@ -43,10 +43,8 @@ func appVariableNames() (names []string) {
 	return names
 }
 
-// withAppVariables returns the apps of a parsed file with the INNKEEPER_APP_ variables applied. A variable that the file refers to
-// has only the meaning that the file gives it.
-func withAppVariables(apps any, environ, referenced []string, ps *problems) any {
-	values := readAppVariables(environ, referenced, ps)
+// withAppVariables returns the apps of a parsed file with the values of readAppVariables applied.
+func withAppVariables(apps any, values map[string]string, ps *problems) any {
 	list, isList := apps.([]any)
 	if len(values) == 0 || apps != nil && !isList { // the decoder reports the wrong type
 		return apps
@@ -67,6 +65,7 @@ func withAppVariables(apps any, environ, referenced []string, ps *problems) any 
 }
 
 // readAppVariables returns the values by name, without the prefix. Forms for variables leave unused ones empty, so those count as unset.
+// A variable that the file refers to has only the meaning that the file gives it.
 func readAppVariables(environ, referenced []string, ps *problems) map[string]string {
 	get := func(name string) string {
 		if slices.Contains(referenced, name) {

@@ -28,19 +28,28 @@ func Generate(path string, environ []string) ([]Generated, error) {
 }
 
 func generate(text []byte, environ []string) ([]Generated, error) {
-	var made []Generated
-	var errs []error
-	fill := &filling{environ: environ, missing: func(path string) (string, error) {
-		secret, err := create(path)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("configuration: cannot generate the secret %s: %w; make its directory writable, or write a secret into that file", path, err))
-			return "", err
-		}
-		made = append(made, Generated{path, secret})
-		return secret, nil
-	}}
-	_, _ = fill.Unmarshal(text)
-	return made, errors.Join(errs...)
+	var g generator
+	_, _ = (&filling{environ: environ, missing: g.create}).Unmarshal(text)
+	return g.made, g.err
+}
+
+// secretSource returns the text of a file that ${generated:PATH} names and that does not exist.
+type secretSource func(path string) (string, error)
+
+// generator creates the missing secrets of a file, and records the results.
+type generator struct {
+	made []Generated
+	err  error
+}
+
+func (g *generator) create(path string) (string, error) {
+	secret, err := create(path)
+	if err != nil {
+		g.err = errors.Join(g.err, fmt.Errorf("configuration: cannot generate the secret %s: %w; make its directory writable, or write a secret into that file", path, err))
+		return "", err
+	}
+	g.made = append(g.made, Generated{path, secret})
+	return secret, nil
 }
 
 // Ungenerated returns the files that Generate would create. Load invents their secrets.

@@ -14,11 +14,15 @@ func StartOver(base map[string]any, path string, environ []string, flags map[str
 	if err != nil {
 		return Config{}, nil, nil, err
 	}
-	if made, err = generate(text, environ); err != nil {
-		return Config{}, nil, nil, err
+	var g generator
+	cfg, warnings, err = parseWith(g.create, base, path, text, environ, flags)
+	if g.err != nil {
+		return Config{}, nil, nil, g.err
 	}
-	cfg, warnings, err = parse(base, path, text, environ, flags)
-	return cfg, made, warnings, err
+	if len(g.made) > 0 { // an earlier ${file:PATH} may have missed one of them
+		cfg, warnings, err = parse(base, path, text, environ, flags)
+	}
+	return cfg, g.made, warnings, err
 }
 
 // LoadOver is StartOver without flags, and generates no secrets.

@@ -110,8 +110,13 @@ func (textOf) Read() (map[string]any, error) { return nil, errors.ErrUnsupported
 
 // parse is LoadWarned of a file that was read.
 func parse(base map[string]any, path string, text []byte, environ []string, flags map[string]string) (cfg Config, warnings []Problem, err error) {
+	return parseWith(invent, base, path, text, environ, flags)
+}
+
+// parseWith is parse with a source for the secrets that have not been generated yet.
+func parseWith(missing secretSource, base map[string]any, path string, text []byte, environ []string, flags map[string]string) (Config, []Problem, error) {
 	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
-	k, consumed, err := parseLayers(base, path, text, environ, ps)
+	k, consumed, err := parseLayers(missing, base, path, text, environ, ps)
 	if err != nil {
 		return Config{}, nil, err
 	}
@@ -119,21 +124,25 @@ func parse(base map[string]any, path string, text []byte, environ []string, flag
 }
 
 // parseLayers combines base, a file and the app of the variables. consumed names the variables that k reflects.
-func parseLayers(base map[string]any, path string, text []byte, environ []string, ps *problems) (k *koanf.Koanf, consumed []string, err error) {
+func parseLayers(missing secretSource, base map[string]any, path string, text []byte, environ []string, ps *problems) (k *koanf.Koanf, consumed []string, err error) {
 	k = koanf.New(".")
-	fill := &filling{environ: environ, missing: invent}
+	fill := &filling{environ: environ, missing: missing}
 	if path != "" {
 		if err := k.Load(textOf(text), fill); err != nil {
 			return nil, nil, fileError(path, text, err)
 		}
-		if len(k.Raw()) == 0 {
+		if len(k.Keys()) == 0 {
 			return nil, nil, fmt.Errorf("configuration %s: the file is empty; add settings, such as node: {data_dir: ./data}, or run without a file", path)
 		}
 	}
-	if err := k.Load(confmap.Provider(base, ""), nil, koanf.WithMergeFunc(underlay)); err != nil {
-		return nil, nil, fmt.Errorf("configuration: %w", err)
+	// Each of these layers makes koanf copy all apps, so an empty one is skipped.
+	if len(base) > 0 {
+		if err := k.Load(confmap.Provider(base, ""), nil, koanf.WithMergeFunc(underlay)); err != nil {
+			return nil, nil, fmt.Errorf("configuration: %w", err)
+		}
 	}
-	if apps := withAppVariables(k.Get("apps"), environ, fill.referenced, ps); apps != nil {
+	if values := readAppVariables(environ, fill.referenced, ps); len(values) > 0 {
+		apps := withAppVariables(k.Get("apps"), values, ps)
 		_ = k.Load(confmap.Provider(map[string]any{"apps": apps}, ""), nil) // never fails
 	}
 	return k, append(appVariableNames(), fill.referenced...), nil

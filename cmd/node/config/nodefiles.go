@@ -71,7 +71,7 @@ func LoadPartialApps(base map[string]any, path string, environ []string) (*Parti
 	}
 	_ = underlay(base, doc) // never fails
 	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
-	if apps := withAppVariables(doc["apps"], environ, referencedVariables(path, environ), ps); apps != nil {
+	if apps := withAppVariables(doc["apps"], readAppVariables(environ, referencedVariables(path, environ), ps), ps); apps != nil {
 		doc["apps"] = apps
 	}
 	cfg := Default()

@@ -11,7 +11,7 @@ func OverrideFromFile(base Config, path string, environ []string, flags map[stri
 		return cfg, false, err
 	}
 	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
-	k, consumed, err := parseLayers(nil, path, text, environ, ps)
+	k, consumed, err := parseLayers(invent, nil, path, text, environ, ps)
 	if err != nil {
 		return cfg, false, err
 	}

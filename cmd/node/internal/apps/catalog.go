@@ -68,8 +68,8 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	c.Apps.publish(c.resolveRows(tables.Changes{Complete: true}))
 	c.Applied = applied.New(applied.Config{
 		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes,
-		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
-		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) }, Supersede: c.supersede, Reread: c.rereadFile,
+		File: func() applied.File { return c.fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+		LastFile: func() applied.File { return c.fileOf(env.Live.LastFileApps()) }, Supersede: c.supersede, Reread: c.rereadFile,
 		Disk: diskOf(env), Founder: view.Cluster.Founder,
 	})
 	return c, nil
@@ -195,9 +195,9 @@ func (c *Catalog) allCoreNodes() (nodes []string) {
 	return nodes
 }
 
-func fileOf(apps []config.App) applied.File {
+func (c *Catalog) fileOf(apps []config.App) applied.File {
 	records := func() (json.RawMessage, error) { return json.Marshal(config.AppRecords(apps)) }
-	return applied.File{Digest: config.AppsDigest(apps), Apps: records, DigestOf: config.RecordsDigest}
+	return applied.File{Digest: c.env.Live.Digest(apps), Apps: records, DigestOf: config.RecordsDigest}
 }
 
 // rereadFile implements applied.Config.Reread.
@@ -205,15 +205,15 @@ func (c *Catalog) rereadFile() (digest string, adopt func(first func())) {
 	if c.env.ReadApps == nil {
 		return "", nil
 	}
-	loaded := config.AppsDigest(c.env.Live.FileApps())
+	loaded := c.env.Live.Digest(c.env.Live.FileApps())
 	apps, err := c.env.ReadApps()
 	if err != nil {
 		c.env.Logger.Debug("the configuration file cannot be compared with the applied apps", "err", err)
 		return "", nil
 	}
-	return config.AppsDigest(apps), func(first func()) {
+	return c.env.Live.Digest(apps), func(first func()) {
 		c.env.Live.Update(func(*config.Config) *config.Config {
-			if reloaded := config.AppsDigest(c.env.Live.FileApps()) != loaded; !reloaded {
+			if reloaded := c.env.Live.Digest(c.env.Live.FileApps()) != loaded; !reloaded {
 				first()
 				c.env.Live.SetFileApps(apps)
 			}
@@ -245,7 +245,7 @@ func (c *Catalog) FileCommittedMs() int64 {
 func (c *Catalog) Resolve(file []config.App) []config.App {
 	s, err := c.Applied.State()
 	self := c.env.NodeID
-	own := s.AsRecorded(self, fileOf(file))
+	own := s.AsRecorded(self, c.fileOf(file))
 	if err == nil {
 		c.adopts.Store(s.Apps != nil || s.Changed(self, own.Digest))
 	}
@@ -341,6 +341,6 @@ func (c *Catalog) servesOtherApps() bool {
 		return false
 	}
 	s, err := c.Applied.State()
-	digest := config.AppsDigest(c.env.Live.FileApps())
+	digest := c.env.Live.Digest(c.env.Live.FileApps())
 	return err == nil && s.Apps != nil && digest != "" && digest != s.Apps.Digest
 }

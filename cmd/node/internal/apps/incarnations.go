@@ -31,8 +31,8 @@ func claimOf(app *config.App) tenancy.Claim {
 }
 
 // claimsOf returns the claims of all apps of a file by ID.
-func claimsOf(apps []config.App) map[string]tenancy.Claim {
-	claims, digest := make(map[string]tenancy.Claim, len(apps)), config.AppsDigest(apps)
+func (c *Catalog) claimsOf(apps []config.App) map[string]tenancy.Claim {
+	claims, digest := make(map[string]tenancy.Claim, len(apps)), c.env.Live.Digest(apps)
 	for i := range apps {
 		claim := claimOf(&apps[i])
 		claim.File = digest
@@ -48,7 +48,7 @@ func (c *Catalog) Withholds(app config.App) bool {
 
 // withoutWithheld returns the apps that may be served, and records the others for Problems.
 func (c *Catalog) withoutWithheld(apps []config.App) []config.App {
-	withheld, claims := map[string]tenancy.Claim{}, claimsOf(apps)
+	withheld, claims := map[string]tenancy.Claim{}, c.claimsOf(apps)
 	for _, app := range apps {
 		if c.Incarnations.Of(app.ID).Withholds(claims[app.ID]) {
 			withheld[app.ID] = claims[app.ID]
@@ -103,7 +103,7 @@ func (c *Catalog) Files() (tenancy.Files, error) {
 		claims, err := AppliedClaims(s.Apps)
 		return tenancy.Files{Apps: claims, Applied: true, Agreed: s.Agreed(c.allCoreNodes())}, err
 	}
-	return tenancy.Files{Apps: claimsOf(c.env.Live.LastFileApps()), Agreed: len(c.NodesWithOtherApps()) == 0}, nil
+	return tenancy.Files{Apps: c.claimsOf(c.env.Live.LastFileApps()), Agreed: len(c.NodesWithOtherApps()) == 0}, nil
 }
 
 // AppliedClaims returns the claims of applied apps by ID. It ignores their other settings, which may be those of a later version.

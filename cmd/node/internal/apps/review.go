@@ -19,7 +19,8 @@ var ErrPlan = errors.New("unknown plan")
 
 // Review returns the changes that a configuration would make to the apps, or the reason to refuse it. It changes nothing.
 func (r *Reconciler) Review(next *config.Config) ([]definition.Change, error) {
-	c, claims := r.cfg.Catalog, claimsOf(next.Apps)
+	c := r.cfg.Catalog
+	claims := c.claimsOf(next.Apps)
 	for _, app := range next.Apps {
 		record, claim := c.Incarnations.Of(app.ID), claims[app.ID]
 		if record.State != tenancy.Removing && record.Withholds(claim) && c.WithheldFor(app.ID) != claim.Account {
@@ -47,7 +48,7 @@ func (r *Reconciler) Review(next *config.Config) ([]definition.Change, error) {
 // propose resolves the apps that a file can affect, as they are and as they would be once it is committed.
 func (c *Catalog) propose(file []config.App) (changes []definition.Change) {
 	log, current := c.cfg.View.Log, c.currentFile()
-	claims := claimsOf(file)
+	claims := c.claimsOf(file)
 	next := terms.Index(slices.DeleteFunc(slices.Clone(file), func(app config.App) bool { return c.Incarnations.Of(app.ID).Withholds(claims[app.ID]) }))
 	ids := append(idsOf(file), idsOf(current.config.Apps)...)
 	if !current.adopts { // the first committed file can put any row into effect

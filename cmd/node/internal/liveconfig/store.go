@@ -23,11 +23,21 @@ type Store struct {
 	current  atomic.Pointer[config.Config]
 	index    atomic.Pointer[terms.AppIndex] // of current
 	fileApps atomic.Pointer[[]config.App]
-	lastApps atomic.Pointer[[]config.App]
+	lastApps atomic.Pointer[digestedApps]
 	reload   atomic.Pointer[Reload]
 
 	issuerFiles fileCache[issuerKey, issuers.Issuer]
 	targetFiles fileCache[config.TLS, *tls.Config]
+}
+
+// digestedApps are the apps of a file with their digest, which is computed when it is first needed.
+type digestedApps struct {
+	apps   []config.App
+	digest func() string
+}
+
+func digested(apps []config.App) *digestedApps {
+	return &digestedApps{apps, sync.OnceValue(func() string { return config.AppsDigest(apps) })}
 }
 
 // New returns a Store in which cfg is in effect. The keeper fetches the public keys of token issuers.
@@ -35,7 +45,7 @@ func New(cfg *config.Config, keeper *issuers.Keeper, log *slog.Logger) *Store {
 	s := &Store{log: log, issuers: keeper}
 	s.set(cfg)
 	s.fileApps.Store(&cfg.Apps)
-	s.lastApps.Store(&cfg.Apps)
+	s.lastApps.Store(digested(cfg.Apps))
 	return s
 }
 
@@ -60,12 +70,22 @@ func (s *Store) FileApps() []config.App { return *s.fileApps.Load() }
 // SetFileApps records the apps of a reloaded file. Call it from within Update.
 func (s *Store) SetFileApps(apps []config.App) {
 	if s.fileApps.Store(&apps); len(apps) > 0 {
-		s.lastApps.Store(&apps)
+		s.lastApps.Store(digested(apps))
 	}
 }
 
 // LastFileApps returns the apps of the latest file that had any.
-func (s *Store) LastFileApps() []config.App { return *s.lastApps.Load() }
+func (s *Store) LastFileApps() []config.App { return s.lastApps.Load().apps }
+
+// Digest returns config.AppsDigest. That encodes all apps, so the result for the slice of this node's file is kept.
+func (s *Store) Digest(apps []config.App) string {
+	last := s.lastApps.Load()
+	sameSlice := len(apps) > 0 && len(apps) == len(last.apps) && &apps[0] == &last.apps[0]
+	if sameSlice {
+		return last.digest()
+	}
+	return config.AppsDigest(apps)
+}
 
 // Update replaces the configuration with the result of change, unless that is nil. Updates run one at a time.
 func (s *Store) Update(change func(current *config.Config) *config.Config) {
