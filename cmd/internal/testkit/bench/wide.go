@@ -199,14 +199,14 @@ func (w *wide) measureRow(g wideGroup, r wideRow, sites []*site, results *wideRe
 		for i, s := range sites {
 			if errs[i] == nil {
 				var cost float64
-				cost, errs[i] = sampleCost(s.server.cpu, operations[i], w.Sample)
+				cost, errs[i] = sampleCost(s.cpu, operations[i], w.Sample)
 				samples[i] = append(samples[i], cost)
 			}
 		}
 	}
 	for i, s := range sites {
 		profiled := w.Profiles != "" && s.program == thisBuild && s.large && (w.Only == nil || w.Only.MatchString(g.title(r)))
-		if profiled && errs[i] == nil {
+		if profiled && s.ownClock == nil && errs[i] == nil {
 			name := regexp.MustCompile(`\W+`).ReplaceAllString(g.title(r), "-") + ".pprof"
 			errs[i] = s.profile(operations[i], filepath.Join(w.Profiles, name))
 		}

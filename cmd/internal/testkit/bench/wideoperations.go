@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 
 	"innkeeper/cmd/internal/load"
 )
@@ -88,6 +89,37 @@ func call(request httpRequest, expect expectation) preparation {
 // sized is call for a request that depends on the size of the input, or on the time.
 func sized(request func(n int) httpRequest, expect expectation) preparation {
 	return func(s *site) (operation, error) { return s.repeating(s.api, request(s.n), expect), nil }
+}
+
+// varying is call for a request that differs with each repetition.
+func varying(request func(i int) httpRequest, expect expectation) preparation {
+	return func(s *site) (operation, error) {
+		i := -1
+		return func() (int, error) {
+			i++
+			return s.repeating(s.api, request(i), expect)()
+		}, nil
+	}
+}
+
+// eventually repeats an operation until it succeeds, for up to four minutes.
+func (s *site) eventually(prepare preparation) error {
+	op, err := prepare(s)
+	if err != nil {
+		return err
+	}
+	deadline := time.Now().Add(4 * time.Minute)
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		_, err := op()
+		if err == nil || time.Now().After(deadline) || sleep(s.ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+// whenReady waits for a row's first success, if its input takes effect with a delay.
+func whenReady(prepare preparation) preparation {
+	return after(func(s *site) error { return s.eventually(prepare) }, prepare)
 }
 
 func adminGet(path string, expect expectation) preparation {

@@ -14,7 +14,10 @@ import (
 func wideGroups() []wideGroup {
 	return []wideGroup{
 		publishRows(), tokenRows(), deliveryRows(), historyRows(), editRows(), presenceRows(), channelRows(), connectionRows(),
-		appRows(), ruleRows(), jobRows(),
+		appRows(), ruleRows(), jobRows(), termsRows(), queueRows(), userRows(), removalRows(),
+		deadLetterRows(), presencePageRows(), patchRows(),
+		restartRows("plain apps in the file", appKind{inFile: true}), restartRows("equipped apps in the file", appKind{inFile: true, equipped: true}),
+		restartRows("plain apps from the API", appKind{}), restartRows("equipped apps from the API", appKind{equipped: true}),
 	}
 }
 
@@ -228,6 +231,41 @@ func editRows() wideGroup {
 		{"read 10 of N stored versions", read, onMessage("stored:versions", update, get("/versions?limit=10"), has(payload, 10))},
 		{"read 10 of N stored reactions", read, onMessage("stored:reactions", reactionRequest, get("/annotations?limit=10"), has(`"like"`, 10))},
 		{"read 10 of N reactions", read, onMessage("mutable:reactions", reactionRequest, get("/annotations?limit=10"), has(`"like"`, 10))},
+	}}
+}
+
+func patchRows() wideGroup {
+	const update, stored = "update a message of N records", "update a stored message of N records"
+	document := func(n int) object {
+		return object{"action": 1, "encoding": "json", "data": encodeJSON(copies(object{"text": "draft", "done": false}, n))}
+	}
+	patch := func(operations int) object {
+		return object{"action": 6, "patches": object{"data": listOf(operations, func(i int) object {
+			return object{"op": "set", "path": fmt.Sprintf("/%d/text", i), "data": "final"}
+		})}}
+	}
+	// editing repeats an edit of a message of N records, after it has checked that the edit leaves the expected text.
+	editing := func(channel string, edit func(n int) object, text string, expect expectation) preparation {
+		return func(s *site) (operation, error) {
+			serial, err := s.create(restPublish(channel, object{"encoding": "json", "data": document(s.n)["data"]}))
+			if err != nil {
+				return nil, err
+			}
+			path := "/channels/" + channel + "/messages/" + url.PathEscape(serial)
+			request := rest(http.MethodPatch, path, edit(s.n))
+			if err := s.api.exchange(request); err != nil {
+				return nil, err
+			}
+			return s.repeating(s.api, request, expect), s.eventually(call(restGet(path), has(text, 1)))
+		}
+	}
+	one := func(int) object { return patch(1) }
+	return wideGroup{"patches", 10, nil, []wideRow{
+		{update, "", editing("mutable:update", document, "draft", perInput)},
+		{"patch one of N records", update, editing("mutable:one", one, "final", perInput)},
+		{"patch all N records", update, editing("mutable:all", patch, "final", perInput)},
+		{stored, "", editing("stored:update", document, "draft", perInput)},
+		{"patch one of N stored records", stored, editing("stored:one", one, "final", perInput)},
 	}}
 }
 

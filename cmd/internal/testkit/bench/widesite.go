@@ -31,12 +31,25 @@ type site struct {
 	large          bool
 
 	server          *broker
-	dir             string // of the node
+	node            *process.Node // nil for Centrifugo
+	dir             string        // of the node
 	addr, adminAddr string
 	api, admin      *caller   // Centrifugo has no admin listener
 	target          string    // URL that receives the deliveries of rules
 	delivered       *arrivals // the payloads that it has received
 	cleanups        []func()
+
+	shared   operation // from a group's fill, for a row that changes the group's input
+	restarts restarts
+	ownClock func() (time.Duration, error) // set by a row that replaces the server's process
+}
+
+// cpu reads the clock by which rows are measured.
+func (s *site) cpu() (time.Duration, error) {
+	if s.ownClock != nil {
+		return s.ownClock()
+	}
+	return s.server.cpu()
 }
 
 func (s *site) String() string { return fmt.Sprintf("%s with an input of %d", s.bin, s.n) }
@@ -118,6 +131,9 @@ func (s *site) startNode(dir string) error {
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the rule repeats a broken request
 		s.delivered.count(body)
+		if r.URL.Path == rejectingPath && bytes.Contains(body, []byte(payload)) {
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+		}
 		io.WriteString(w, `{"action":"accept"}`)
 	}))
 	s.onClose(target.Close)
@@ -139,6 +155,7 @@ func (s *site) startNode(dir string) error {
 		return err
 	}
 	node := c.nodes[0]
+	s.node = node
 	if err := node.Start(s.bin); err != nil {
 		return err
 	}
@@ -301,8 +318,15 @@ type arrivals struct {
 
 func newArrivals() *arrivals { return &arrivals{changed: make(chan struct{}, 1)} }
 
-func (a *arrivals) count(data []byte) {
-	a.received.Add(int64(bytes.Count(data, []byte(payload))))
+func (a *arrivals) count(data []byte) { a.add(bytes.Count(data, []byte(payload))) }
+
+// counting is count for another text than the payload.
+func (a *arrivals) counting(text string) func([]byte) {
+	return func(data []byte) { a.add(bytes.Count(data, []byte(text))) }
+}
+
+func (a *arrivals) add(n int) {
+	a.received.Add(int64(n))
 	select {
 	case a.changed <- struct{}{}:
 	default:

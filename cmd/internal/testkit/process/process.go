@@ -3,6 +3,7 @@ package process
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -61,6 +62,23 @@ func (p *Process) Stop() {
 		p.Signal(syscall.SIGKILL)
 		<-p.exited
 	}
+}
+
+// StopGracefully asks the process to stop, and returns all CPU time that it has used. It fails unless the exit status is 0.
+func (p *Process) StopGracefully(ctx context.Context) (time.Duration, error) {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		return 0, p.gone(err)
+	}
+	select {
+	case <-p.exited:
+	case <-ctx.Done():
+		return 0, fmt.Errorf("process %d has not stopped: %w", p.PID(), ctx.Err())
+	}
+	state := p.cmd.ProcessState
+	if !state.Success() {
+		return 0, p.Alive()
+	}
+	return state.UserTime() + state.SystemTime(), nil
 }
 
 // Alive returns an error with the end of the log when the process has ended.
