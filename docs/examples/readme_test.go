@@ -14,7 +14,8 @@ import (
 	"testing"
 )
 
-// TestREADME types the README's first three commands into three shells, in the root of the repository and with the default ports.
+// TestREADME types the README's commands for a node, a worker and a subscriber into three shells, in the root of the repository and with the
+// default ports. scripts/sdk/readme.test.mjs runs the README's other examples.
 func TestREADME(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program once more")
@@ -46,8 +47,13 @@ func readmeCommands(t *testing.T, dir string) (commands [3]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, len(commands)) {
-		commands[i] = string(block[1])
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	for i, text := range []string{"innkeeper dev", "innkeeper work", "innkeeper subscribe clock:"} {
+		found := slices.IndexFunc(blocks, func(block []string) bool { return strings.Contains(block[1], text) })
+		if found < 0 {
+			t.Fatalf("the README has no command with %q", text)
+		}
+		commands[i] = blocks[found][1]
 	}
 	return commands
 }
