@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -11,37 +12,47 @@ import (
 )
 
 // feed is one connection that publishes a price to each of its channels in every round.
-type feed struct {
-	channels, perSecond int
-	conflates           bool
+type feed struct{ channels, perSecond int }
+
+// feedResult describes one run of a feed.
+type feedResult struct {
+	late   time.Duration // the longest delay of a last price
+	values int64         // per viewer
+	cores  float64
 }
 
-// conflation measures how late the prices of a feed arrive, with an interval of one second. The larger feeds reach the bound on a
-// connection's held publishes. The last one has no conflation, and shows whether the machine can process that rate at all.
+// conflation measures how much later the last price of a feed arrives with an interval of one second than without conflation. The larger
+// feeds reach the bound on a connection's held publishes, and the largest needs about one core.
 func (b *bench) conflation(ctx context.Context) error {
-	feeds, seconds := []feed{{100, 10, true}, {5000, 2, true}, {5000, 10, true}, {5000, 10, false}}, 12
+	feeds, seconds := []feed{{100, 10}, {5000, 2}, {5000, 10}}, 12
 	if b.Quick {
 		feeds, seconds = feeds[:1], 1
 	}
 	for _, f := range feeds {
-		if err := b.measureFeed(ctx, f, seconds); err != nil {
-			return fmt.Errorf("%d channels, %d times per second: %w", f.channels, f.perSecond, err)
+		name, rounds := fmt.Sprintf("%d channels, %d times per second", f.channels, f.perSecond), seconds*f.perSecond
+		plain, plainErr := b.measureFeed(ctx, f, rounds, false)
+		conflated, conflatedErr := b.measureFeed(ctx, f, rounds, true)
+		if err := errors.Join(plainErr, conflatedErr); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
+		b.atMost(fmt.Sprintf("Delay that conflation adds to the last price, %s (%.2f s instead of %.2f s, %d of %d values, %.2f cores)",
+			name, conflated.late.Seconds(), plain.late.Seconds(), conflated.values, rounds, conflated.cores),
+			max(conflated.late-plain.late, 0).Seconds(), "s", 1)
 	}
 	return nil
 }
 
-func (b *bench) measureFeed(ctx context.Context, f feed, seconds int) error {
+func (b *bench) measureFeed(ctx context.Context, f feed, rounds int, conflates bool) (r feedResult, err error) {
 	const viewers = 100
 	t := messageTuning(false)
-	t.conflates = f.conflates
+	t.conflates = conflates
 	c, err := b.start(ctx, 1, t)
 	if err != nil {
-		return err
+		return r, err
 	}
 	defer c.stop()
 
-	rounds, origin := seconds*f.perSecond, time.Now()
+	origin := time.Now()
 	values, lastValues := load.NewCounters(viewers), load.NewCounters(viewers)
 	var late load.Latencies // of the last values
 	subs, err := open(ctx, c.client, viewers, peerBuffer, func(i int) string { return fmt.Sprint("prices:", (i+1)*f.channels/viewers-1) },
@@ -55,12 +66,12 @@ func (b *bench) measureFeed(ctx context.Context, f feed, seconds int) error {
 			}
 		})
 	if err != nil {
-		return err
+		return r, err
 	}
 	defer subs.Close()
 	publisher, err := connect(ctx, c.client[0], 16<<10, nil)
 	if err != nil {
-		return err
+		return r, err
 	}
 	defer publisher.Close()
 
@@ -71,11 +82,9 @@ func (b *bench) measureFeed(ctx context.Context, f feed, seconds int) error {
 		return lastValues.Await(ctx, 1, subs.Ended)
 	})
 	if err != nil {
-		return err
+		return r, err
 	}
-	b.atMost(fmt.Sprintf("Delay of the last price: %d channels, %d times per second, conflation %t; %d of %d values per viewer, %.0f%% of a core",
-		f.channels, f.perSecond, f.conflates, values.Total()/viewers, rounds, 100*used.Seconds()/took.Seconds()), late.Max().Seconds(), "s", 1)
-	return nil
+	return feedResult{late.Max(), values.Total() / viewers, used.Seconds() / took.Seconds()}, nil
 }
 
 // publish sends the rounds. The last one has the time at which it was due, so that the delay includes a publisher that was held back.
