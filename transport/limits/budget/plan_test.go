@@ -141,6 +141,17 @@ func TestAnAccountLeavesRoomHoweverManyAppsItHas(t *testing.T) {
 	}
 }
 
+// Each of three nodes has 1,000 clients, so a failover would bring 500 to each survivor. A single node can receive none.
+func TestPoolLeavesRoomForTheClientsOfAFailedNode(t *testing.T) {
+	for nodes, arrivals := range map[int]int{1: 0, 3: 500} {
+		report := &Report{Limit: 100 * mb, Capacity: 70 * mb, Clients: 1000}
+		p := newPlan(slices.Repeat([]node{{Report: report}}, nodes), nodes, 1, bounds{})
+		if want := float64(70*mb - arrivals*8*1024); p.pool != want {
+			t.Errorf("%d nodes: the pool has %.0f bytes, want %.0f", nodes, p.pool, want)
+		}
+	}
+}
+
 func TestTheLargestClientsAreRefusedFirst(t *testing.T) {
 	const limit = 128 * mb
 	order := []int64{
