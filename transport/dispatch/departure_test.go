@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"innkeeper/channel/event"
+	"innkeeper/transport/dispatch/target"
 )
 
 func TestOnlyOurOwnFormatsHaveTheDeparture(t *testing.T) {
@@ -23,6 +24,22 @@ func TestOnlyOurOwnFormatsHaveTheDeparture(t *testing.T) {
 				t.Errorf("%s: a %v with a departure is %s", format, kind, with)
 			case bytes.Contains(without, []byte("left_ms")):
 				t.Errorf("%s: a %v without a departure is %s", format, kind, without)
+			}
+		}
+	}
+}
+
+// Queues, tables and Lambda functions receive one record for each event instead of a batch.
+func TestRecordsHaveTheDeparture(t *testing.T) {
+	left := event.Departure{TimeMs: 1697206286534, Reason: event.ReasonProxyRestart}
+	for _, format := range []Format{Innkeeper, CloudEvents} {
+		for _, kind := range []Kind{Vacated, MemberRemoved} {
+			rule, codec := &Rule{ID: "state", App: "demo", Format: format}, formats[format].codec
+			item := codec.event(rule, &Event{Seq: 140, ID: "7f3a91c2-140", App: "demo", Channel: "a", Kind: kind, Left: left}, nil)
+			var record target.Record
+			codec.single(rule, "site", &item, &record)
+			if !bytes.Contains(record.Body, []byte(`"left_ms":1697206286534,"reason":"proxy_restart"`)) {
+				t.Errorf("%s: the record of a %v is %s", format, kind, record.Body)
 			}
 		}
 	}

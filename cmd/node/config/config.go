@@ -279,7 +279,7 @@ type Cluster struct {
 	Partitions      int    `koanf:"partitions" help:"Number of partitions in a new cluster, a power of two from 8 to 4096. To change it later, run innkeeper cluster repartition N."`
 	TrustRefused    *bool  `koanf:"trust_refused" help:"Treat refused connections as proof that a node has crashed, for faster failover. Disable this if a firewall between nodes rejects packets instead of dropping them."`
 	Relay           *bool  `koanf:"relay" help:"Relay traffic through other nodes when two nodes cannot reach each other directly."`
-	Survive         string `koanf:"survive" help:"Failure that the cluster must survive: zone, or region. With region, every publish waits for a replica in another region. Use the same value on all nodes."`
+	Survive         string `koanf:"survive" help:"Failure that the cluster must survive: zone, or region. With region, each partition has a replica in another region, and replicated publishes wait for it. Use the same value on all nodes."`
 	PreferredRegion string `koanf:"preferred_region" help:"Region that runs the leader and owns all partitions while it has a live node. Use the same value on all nodes." example:"eu-west-1"`
 	FeatureLevel    int    `koanf:"feature_level" help:"Raise the cluster's feature level to this value once all nodes support it, which rules out a rollback to an older version. A new cluster starts at this level. Default: the newest level for a new cluster; an upgraded cluster keeps its level." example:"11"`
 	// ID, when set, must equal the cluster id in the data dir.

@@ -56,3 +56,10 @@ func TestPusherSecretsAreNotShown(t *testing.T) {
 		t.Errorf("the settings change on their way through the partition log: %+v", kept[0].Pusher)
 	}
 }
+
+func TestPusherWebhookPassesItsHeadersToItsRules(t *testing.T) {
+	apps, problems := readPusherApps(t, `[{id: a, pusher: {app_id: "1", key: k, secret: hush, webhooks: [{url: "https://h/", headers: {X-Token: abc}}]}}]`)
+	if got := apps[0].Pusher.Webhooks[0].Target().Headers; got["X-Token"] != "abc" {
+		t.Errorf("the target has the headers %v; problems: %v", got, problems)
+	}
+}

@@ -53,7 +53,7 @@ At startup, it also selects the first of these sources that is present:
 | ~CENTRIFUGO_~ variables | ~INNKEEPER_CENTRIFUGO_CONFIG=env~ |
 
 Backends use the same variable names. The node therefore skips a source if an app already serves its protocol, or if the data
-directory has been used without that source. It then logs the equivalent variable, which always applies. ~config check~ and ~config apply~
+directory has been used without that source. It then logs the equivalent variable, which you can set to import the source explicitly. ~config check~ and ~config apply~
 need the equivalent variable too.
 
 A new node also skips variables, and logs the reason, if they are invalid, set an admin password, enable TLS, or let anyone use their app,

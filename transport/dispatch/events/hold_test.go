@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/target"
 )
 
 // A target that asks for a pause gets it, from all lanes; then one request asks whether it is over.
@@ -157,4 +159,40 @@ func TestGoneTargetThatComesBack(t *testing.T) {
 			t.Errorf("status = %+v", s)
 		}
 	})
+}
+
+func TestPausesAndConnectionFailuresParkNoChannel(t *testing.T) {
+	unreachable := func(*http.Request, []received) (*http.Response, error) {
+		return nil, &target.DialError{Err: errors.New("connection refused")}
+	}
+	for name, c := range map[string]struct {
+		fail   func(*http.Request, []received) (*http.Response, error)
+		parked int
+	}{
+		"400 with Retry-After":    {answerWith(400, "", "Retry-After", "1"), 0},
+		"503 with Retry-After":    {answerWith(503, "", "Retry-After", "1"), 0},
+		"no connection":           {unreachable, 0},
+		"503 without Retry-After": {answerWith(503, ""), 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newParkingWorld(t, 0, func(r *dispatch.Rule) { r.Batch = 1 })
+				defer w.leader.Close()
+				w.sink.set(func(r *http.Request, events []received) (*http.Response, error) {
+					if slices.ContainsFunc(events, func(e received) bool { return e.Channel == "bad" }) {
+						return c.fail(r, events)
+					}
+					return reply(200, ""), nil
+				})
+				w.log.occupy("bad")
+				for range 15 {
+					w.log.occupy("good")
+					rest(30 * time.Second)
+				}
+				if s := w.status(); s.ParkedChannels != c.parked || s.Sent == 0 {
+					t.Errorf("want %d parked channels and some accepted events, but the status is %+v", c.parked, s)
+				}
+			})
+		})
+	}
 }

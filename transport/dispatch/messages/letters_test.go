@@ -311,3 +311,19 @@ func TestNoAnswerMakesAMessageUnrecoverable(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusCountsTheDeadLettersOfOtherNodes(t *testing.T) {
+	inLetterWorld(t, http.StatusRequestEntityTooLarge, func(t *testing.T, w *letterWorld) {
+		w.Emit("room", 0)
+		w.expect(5*time.Second, "gap", 1)
+		other := w.config.Letters.OfApp("demo")[0]
+		other.Channel = "elsewhere"
+		if err := w.config.Letters.Add(t.Context(), other); err != nil {
+			t.Fatal(err)
+		}
+		w.expect(time.Minute, "gap", 2)
+		if s := w.engine.Status()[0]; s.DeadLetters != 2 {
+			t.Errorf("the status counts %d dead letters, want 2", s.DeadLetters)
+		}
+	})
+}

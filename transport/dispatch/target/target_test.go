@@ -141,3 +141,17 @@ func TestCloudEvent(t *testing.T) {
 		t.Error("events of two channels have the same ID")
 	}
 }
+
+func TestIDHeaderIdentifiesTheEvent(t *testing.T) {
+	idOf := func(c Config, r Record) string { return c.HeadersOf(&r)[HeaderID] }
+	rule := Config{App: "demo", Rule: "state"}
+	first := idOf(rule, Record{Channel: "a", ID: "7f3a91c2-1", Body: []byte("first")})
+
+	edited := Config{App: "demo", Rule: "state", Headers: map[string]string{"Innkeeper-Id": "fixed"}}
+	if again := idOf(edited, Record{Channel: "a", ID: "7f3a91c2-1", Body: []byte("again")}); again != first {
+		t.Errorf("the event had the ID %q, and is repeated with %q", first, again)
+	}
+	if next := idOf(rule, Record{Channel: "a", ID: "7f3a91c2-2"}); next == first {
+		t.Errorf("two events have the ID %q", first)
+	}
+}

@@ -62,7 +62,7 @@ func TestParametersWorkOrAreRefusedByName(t *testing.T) {
 
 func TestTLSSettingsKeepTheRestrictionsOfTheDSN(t *testing.T) {
 	roots := certstest.File(t, t.TempDir(), "ca.pem", certstest.Root(t, "CA").PEM())
-	for mode, verifies := range map[string]bool{"verify-full": true, "verify-ca": true, "prefer": false} {
+	for mode, verifies := range map[string]bool{"verify-full": true, "verify-ca": true, "prefer": false, "allow": false, "disable": false} {
 		d, err := ParseDSN(fmt.Sprintf("host=db sslmode=%s sslrootcert='%s' ssl_min_protocol_version=tlsv1.3", mode, roots))
 		if err != nil {
 			t.Fatal(err)

@@ -363,7 +363,10 @@ func TestOutboxTables(t *testing.T) {
 		},
 		"a partition out of range": func(t *testing.T, table string) {
 			insert(t, table, 7, "'1'")
-			record(t, outbox.Config{Table: table}).awaitLog("partition=7")
+			r := record(t, outbox.Config{Table: table})
+			r.awaitLog("partition=7")
+			insert(t, table, 0, "'2'")
+			r.expect("m2")
 		},
 		"a table that is created later": func(t *testing.T, table string) {
 			r := record(t, outbox.Config{Table: table + "_later"})
