@@ -148,3 +148,29 @@ func TestRetryDoesNotSupersedeALaterValue(t *testing.T) {
 	}
 	c.expectAfterInterval(t, "2:0")
 }
+
+type nothingErased struct{}
+
+func (nothingErased) Erased(_, _ string, _ frame.Origin) bool { return false }
+
+func TestPublishesThatConflationDoesNotHold(t *testing.T) {
+	imported := frame.Message{Name: "a", Extras: []byte(`{"imported":true}`)}
+	for name, p := range map[string]frame.Publish{
+		"immediate":              {Immediate: true},
+		"imported":               {Messages: []frame.Message{imported}},
+		"with a version":         {Version: 1},
+		"a reply":                {Receipt: &frame.Receipt{Role: frame.RolePosition}},
+		"a job's for a question": {Receipt: &frame.Receipt{Role: frame.RoleLabel, Origin: "question"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newConflatedChannel()
+			c.now.Erasures = nothingErased{}
+			c.send(frame.Publish{ID: "1"}, "aa")
+			p.ID = "2"
+			c.send(p, strings.Repeat("a", 2-len(p.Messages)))
+			if len(c.delivered) != 3 || c.delivered[0] != "1:1" {
+				t.Errorf("delivered %q before the end of the interval, want the last held message and both new ones", c.delivered)
+			}
+		})
+	}
+}

@@ -225,3 +225,17 @@ func TestConfigCheckRejectsAnExpiredIntermediate(t *testing.T) {
 		}
 	}
 }
+
+func TestListsAndTotalsIncludeEachNode(t *testing.T) {
+	t.Parallel()
+	admin := fakeCluster(t, func(node string, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/connections" {
+			json.NewEncoder(w).Encode(map[string]any{"node": node, "total": 1, "connections": []cli.Connection{{ID: "on-" + node, App: "demo"}}})
+			return
+		}
+		fmt.Fprintf(w, `{"node":%q,"messages":[{"app":"demo","namespace":"chat","channels":2,"publishes":5,"bytes":70}]}`, node)
+	})
+	wantParts(t, "connections list", succeeds(t, "connections", "list", "--admin", admin), "on-n1", "on-n2")
+	usage := strings.Join(strings.Fields(succeeds(t, "messages", "usage", "--admin", admin)), " ")
+	wantParts(t, "messages usage", usage, "demo chat 4 10 140")
+}

@@ -70,3 +70,17 @@ func TestCodesAgreeWithAblysRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestManualListsTheCodesThatAblyLacks(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/ably-compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := string(regexp.MustCompile(`Only [\d, and]+ are not Ably's`).Find(page))
+	for code, identifier := range reviewedCodes(t) {
+		number, _, _ := strings.Cut(code, " ")
+		if own := identifier == ownCode; strings.Contains(listed, number) != own {
+			t.Errorf("%s is only ours: %t, but the manual says %q", code, own, listed)
+		}
+	}
+}

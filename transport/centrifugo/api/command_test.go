@@ -156,3 +156,35 @@ func FuzzDecodeCommon(f *testing.F) {
 		}
 	})
 }
+
+// conflating counts the publishes that conflation could hold.
+type conflating struct {
+	cluster
+	holdable int
+}
+
+func (*conflating) Conflates(_, _ string) bool { return true }
+
+func (c *conflating) Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error) {
+	if !strings.Contains(fmt.Sprint(ctx), "withoutConflation") { // a context prints the types of its keys
+		c.holdable++
+	}
+	return c.cluster.Publish(ctx, app, name, p)
+}
+
+func (c *conflating) StartPublish(ctx context.Context, app, name string, p frame.Publish) (func() (frame.Published, error), error) {
+	published, err := c.Publish(ctx, app, name, p)
+	return func() (frame.Published, error) { return published, nil }, err
+}
+
+func TestRowsOfAnOutboxAreNotConflated(t *testing.T) {
+	for _, method := range []string{"publish", "broadcast"} {
+		app, _ := newApp(withKey)
+		owners := new(conflating)
+		app.Channels = owners
+		_, err := ParseCommand("key", method, []byte(`{"channel":"a","channels":["a"],"data":1}`)).run(t.Context(), app)
+		if err != nil || len(owners.calls) != 1 || owners.holdable != 0 {
+			t.Errorf("%s: conflation could hold %d of the publishes %q: %v", method, owners.holdable, owners.calls, err)
+		}
+	}
+}

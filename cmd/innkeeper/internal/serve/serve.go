@@ -41,7 +41,7 @@ func NewCmd() Cmd {
 }
 
 func (Cmd) Help() string {
-	return `Runs a node until SIGINT or SIGTERM. The node then hands over its partitions, disconnects its clients and exits (see node.drain_timeout and node.drain_spread). A second signal stops it immediately, without losing acknowledged data. SIGHUP reloads the configuration and logs what changed and what requires a restart.
+	return `Runs a node until SIGINT or SIGTERM. The node then hands over its partitions, disconnects its clients and exits (see node.drain_timeout and node.drain_spread). A second signal stops it immediately, like a crash: data on disk is kept, but messages that are only in this node's memory are lost. SIGHUP reloads the configuration and logs what changed and what requires a restart.
 
 Flags override environment variables, which override the file. Apps are set in the file, except for one that the INNKEEPER_APP_ variables can define. docs/innkeeper.yaml describes every setting. Centrifugo's flags, such as --client.insecure, are accepted too, and act like its variables.
 

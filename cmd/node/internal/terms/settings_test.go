@@ -32,3 +32,15 @@ func TestNamespaceRepeatsTheDefaults(t *testing.T) {
 		}
 	}
 }
+
+func TestChatRoomsAreMutableAndNotConflated(t *testing.T) {
+	app := config.App{ID: "demo", Namespaces: []config.Namespace{{ID: "prices", ConflationEnabled: true}}}
+	settings := Settings(config.Default(), func(string) *definition.App { return definition.Resolve(definition.Sources{File: &app}) },
+		func(string, string) channel.RuleSources { return 0 }, func(string) (int, int) { return 0, 0 }, func(string) bool { return false })
+	for name, isRoom := range map[string]bool{"prices:a": false, "prices:a::$chat": true, "lobby::$chat": true} {
+		s := settings("demo", name)
+		if conflated := s.Conflation.Interval > 0; s.Mutable != isRoom || conflated == isRoom {
+			t.Errorf("%s: mutable %t, conflated %t", name, s.Mutable, conflated)
+		}
+	}
+}
