@@ -435,9 +435,17 @@ func (a *activation) retire() {
 	a.term.partition.host.raiseFloor(a.state.History().Bounds().Last)
 }
 
-// listed returns the channel's row in a listing, and whether it is open.
-func (a *activation) listed(now time.Duration) (frame.Listed, bool) {
+// listed returns the channel's row in a listing, and whether it is open. Neither is known before its takeover has finished, and unknown then
+// has the reason.
+func (a *activation) listed(now time.Duration) (row frame.Listed, open bool, unknown frame.Refusal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return frame.Listed{App: a.state.App(), Name: a.state.Name(), Counts: a.state.Counts(), Traffic: a.state.Traffic(now)}, a.state.Open()
+	if a.state.Restoring() {
+		unknown = frame.Busy
+		if a.disk != nil {
+			unknown = a.disk.refusal()
+		}
+	}
+	row = frame.Listed{App: a.state.App(), Name: a.state.Name(), Counts: a.state.Counts(), Traffic: a.state.Traffic(now)}
+	return row, a.state.Open(), unknown
 }

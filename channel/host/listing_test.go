@@ -3,6 +3,7 @@ package host
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,8 +63,8 @@ func (a stuckArchive) Read(c frame.Position, r channel.StoredRange, yield func(c
 	return a.MemoryArchive.Read(c, r, yield)
 }
 
-// TestListWaitsForNoDisk: a channel whose stored messages cannot be read does not keep the others from being listed, nor the next owner from
-// being asked.
+// TestListWaitsForNoDisk: while a channel's stored messages cannot be read, the lists that would include it are refused. It does not keep
+// other lists from being answered, nor the next owner from being asked.
 func TestListWaitsForNoDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := stuckArchive{NewMemoryArchive(0), make(chan struct{})}
@@ -76,7 +77,8 @@ func TestListWaitsForNoDisk(t *testing.T) {
 				return standSettings
 			}
 		})
-		defer close(disk.release)
+		release := sync.OnceFunc(func() { close(disk.release) })
+		defer release()
 		take := func() {
 			h.SetMembers([]frame.GatewayID{boot1})
 			h.acquire()
@@ -92,12 +94,32 @@ func TestListWaitsForNoDisk(t *testing.T) {
 			t.Errorf("when the term ends: %+v", m)
 		}
 		take()
-		time.Sleep(listPatience)
+		time.Sleep(listPatience + time.Second)
 		synctest.Wait()
-		m := one[*frame.ListResult](h, boot1)
-		if !slices.ContainsFunc(m.Channels, func(l frame.Listed) bool { return l.Name == "room" && l.Counts[frame.Subscribers] == 1 }) {
-			t.Errorf("after %v: %+v, want at least the channel that is not stored", listPatience, m)
+		if m := one[*frame.ListResult](h, boot1); m.Refusal != frame.StoreUnavailable || len(m.Channels) > 0 {
+			t.Errorf("G6: a list with a channel that is still loading was not refused: %+v", m)
 		}
+
+		expect := func(q frame.List, want ...string) {
+			t.Helper()
+			h.FromGateway(boot1, 0, h.epoch, &q)
+			m := one[*frame.ListResult](h, boot1)
+			var got []string
+			for _, l := range m.Channels {
+				got = append(got, fmt.Sprint(l.Name, "=", l.Counts[frame.Subscribers]))
+			}
+			if slices.Sort(got); m.Refusal != frame.Accepted || !slices.Equal(got, want) {
+				t.Errorf("%+v: got %v with refusal %v, want %v", q, got, m.Refusal, want)
+			}
+		}
+		expect(frame.List{App: "app", Prefix: "ro"}, "room=1")
+		expect(frame.List{App: "other"})
+		expect(frame.List{After: frame.Position{Hash: ring.Last(0, 1)}, Limit: 1}) // a gateway's check of the owner
+
+		release()
+		synctest.Wait()
+		h.in.take(boot1)
+		expect(frame.List{}, "room=1", "stored=1")
 	})
 }
 

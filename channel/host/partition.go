@@ -565,8 +565,8 @@ type listing struct {
 	m     *frame.List
 }
 
-// listPatience is how long a List may wait after an owner change. A channel whose disk cannot be read must not keep the others from being
-// listed.
+// listPatience is how long a List may wait after an owner change. After that, only the pages that include a loading channel are refused, so
+// that a channel whose disk cannot be read does not block the lists of other apps.
 const listPatience = time.Second
 
 // listable removes and returns the Lists that no longer have to wait.
@@ -613,12 +613,17 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 	}
 	now := p.host.elapsed()
 	visit := func(a *activation) bool {
-		l, open := a.listed(now)
-		if !open {
+		l, open, unknown := a.listed(now)
+		if !open && unknown == frame.Accepted {
 			return true
 		}
 		if len(result.Channels) == limit {
 			result.More = true
+			return false
+		}
+		if unknown != frame.Accepted { // the page could omit the channel, or have partial counts (G6)
+			p.host.counters.refused.Add(1)
+			result.Channels, result.Refusal = nil, unknown
 			return false
 		}
 		if result.Channels == nil {

@@ -327,7 +327,7 @@ func (n *simNode) counts(name string) frame.Counts {
 	if a == nil {
 		return frame.Counts{}
 	}
-	l, _ := a.listed(0)
+	l, _, _ := a.listed(0)
 	return l.Counts
 }
 

@@ -26,6 +26,7 @@ type library struct {
 	asked      int
 	cuts       map[uint64]int // partitions by epoch, where they are others than partitions
 	before     func() bool    // an answer; false: there is none
+	refusal    func() frame.Refusal
 }
 
 func (l *library) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
@@ -35,6 +36,10 @@ func (l *library) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 	}
 	l.asked++
 	if l.before != nil && !l.before() {
+		return true
+	}
+	if l.refusal != nil && l.refusal() != frame.Accepted {
+		l.g.FromOwner(r.Node, part, r.Epoch, &frame.ListResult{Req: q.Req, Refusal: l.refusal()})
 		return true
 	}
 	partitions := l.partitions
@@ -73,6 +78,41 @@ func newLibrary(t *testing.T, partitions, n int) *library {
 		l.g.Routed(p, gateway.Route{Node: "n1", Epoch: 1, Session: 1})
 	}
 	return l
+}
+
+// A list waits for channels that are loading, and fails immediately if they need an operator.
+func TestListWaitsForLoadingChannels(t *testing.T) {
+	for name, tc := range map[string]struct {
+		refusal frame.Refusal
+		lasts   time.Duration
+		want    *errcode.Error
+	}{
+		"slow owner":       {frame.Busy, 3 * time.Second, nil},
+		"slow disk":        {frame.StoreUnavailable, 3 * time.Second, nil},
+		"disk that hangs":  {frame.StoreUnavailable, time.Hour, errcode.Refused(frame.NotOwner)},
+		"damaged messages": {frame.Damaged, time.Second, errcode.Refused(frame.Damaged)},
+		"copies are down":  {frame.CopiesDown, time.Second, errcode.Refused(frame.CopiesDown)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, start := newLibrary(t, 4, 20), time.Now()
+				defer l.g.Close()
+				l.refusal = func() frame.Refusal {
+					if time.Since(start) < tc.lasts {
+						return tc.refusal
+					}
+					return frame.Accepted
+				}
+				items, _, err := l.g.Channels().List(t.Context(), "", frame.Position{}, "", 100)
+				if tc.want == nil && (err != nil || !slices.Equal(items, l.channels)) {
+					t.Errorf("got %d channels and %v, want all %d", len(items), err, len(l.channels))
+				}
+				if tc.want != nil && (len(items) > 0 || err == nil || err.Error() != tc.want.Error()) {
+					t.Errorf("got %d channels and %v, want %v", len(items), err, tc.want)
+				}
+			})
+		})
+	}
 }
 
 func TestListWalksAllPages(t *testing.T) {

@@ -168,7 +168,8 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 	case refusal == frame.Congested:
 		t.endProbe(p)
 		r.sent, r.deferred = false, t.reads.refused(r)
-	case isTemporary(refusal) && r.internal: // as when many clients reconnect simultaneously
+	case isTemporary(refusal) && r.internal, // as when many clients reconnect simultaneously
+		awaitsLoading(r.message, refusal):
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
 	case refusal != frame.Accepted:
@@ -184,6 +185,13 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 // isTemporary reports whether an owner that refused a read may answer it later.
 func isTemporary(refusal frame.Refusal) bool {
 	return refusal == frame.Busy || refusal == frame.Damaged || refusal == frame.StoreUnavailable || refusal == frame.CopiesDown
+}
+
+// awaitsLoading reports whether a List was refused because the owner is still loading one of its channels, and may succeed without an
+// operator.
+func awaitsLoading(m frame.ToOwner, refusal frame.Refusal) bool {
+	_, isList := m.(*frame.List)
+	return isList && (refusal == frame.Busy || refusal == frame.StoreUnavailable)
 }
 
 func (t *requestTracker) endProbe(p *partition) {
