@@ -72,7 +72,7 @@ type Config struct {
 	Heartbeat     time.Duration // a follower without word from the leader for one to two of this elects; default 500ms
 	Election      time.Duration // a candidate tries again after one to two of this; default 500ms
 	LeaderLease   time.Duration // a leader without a majority steps down after this; less than Heartbeat; default 400ms
-	CommitTimeout time.Duration // followers hear of a commit after one to two of this at the latest; default 20ms
+	CommitTimeout time.Duration // followers hear of an urgent commit after one to two of this at the latest; default 20ms
 	RPCTimeout    time.Duration // for raft's calls between nodes; default 3s
 	ApplyTimeout  time.Duration // for a command to be committed, before its outcome is called unknown; default 5s
 	DiskTimeout   time.Duration // a leader whose write takes longer stops, and a follower whose write takes twice as long while there is a leader; default 10s

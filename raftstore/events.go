@@ -65,6 +65,10 @@ func (e *Events) Gap(from, to uint64) Gap {
 
 // WaitApplied returns when the event of that seq is applied here.
 func (e *Events) WaitApplied(ctx context.Context, seq uint64) error {
+	if e.store.View().LastSeq >= seq {
+		return nil
+	}
+	defer e.Expect()()
 	for {
 		applied := e.applied.wait()
 		if e.store.View().LastSeq >= seq {
@@ -105,7 +109,7 @@ func (e *Events) Erase(ctx context.Context, app string, upTo uint64) error {
 	return e.store.op("erase events", err)
 }
 
-// Changed returns a channel that is closed when the app may have new events. Call it before reading.
+// Changed returns a channel that is closed when the app may have new events. Call it before reading, and see Expect.
 func (e *Events) Changed(app string) <-chan struct{} {
 	if app == AllApps {
 		return e.applied.wait()

@@ -18,6 +18,7 @@ import (
 //	table     a table command, as it stands in the log but for the time
 //	report    the id of the node that asks. Any server answers it, not only the leader
 //	wake      a workers.Command with OpWake. It is answered like index
+//	waiting   the id of a follower on which readers wait for events (protocol.WaitingReaders). The answer has count 0
 //
 // An answer is a status byte and
 //
@@ -35,6 +36,7 @@ const (
 	forwardReport  byte = 5
 	forwardIndex   byte = 6
 	forwardWake    byte = 7
+	forwardWaiting byte = 8
 	forwardVersion      = 1
 
 	statusAnswered  byte = 1
@@ -50,7 +52,7 @@ func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
 		return 0, nil, wire.ErrShort
 	}
-	known := b[0] == forwardRecords || b[0] == forwardInit || b[0] >= forwardTable && b[0] <= forwardWake
+	known := b[0] == forwardRecords || b[0] == forwardInit || b[0] >= forwardTable && b[0] <= forwardWaiting
 	if b[1] != forwardVersion || !known {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
 	}

@@ -18,6 +18,8 @@ type jobWatches struct {
 	byApp map[string]map[string][]*jobWatch // and by channel
 	due   []*jobWatch
 
+	changed bool // any job has, even if it is not watched on this node
+
 	delays []channelID // whose vacated delays have changed
 }
 
@@ -26,6 +28,7 @@ func (j *jobWatches) DelayChanged(app, channel string) {
 }
 
 func (j *jobWatches) ChannelChanged(app, channel string) {
+	j.changed = true
 	for _, w := range j.byApp[app][channel] {
 		if !w.due {
 			w.due, j.due = true, append(j.due, w)
@@ -34,6 +37,7 @@ func (j *jobWatches) ChannelChanged(app, channel string) {
 }
 
 func (j *jobWatches) AppChanged(app string) {
+	j.changed = true
 	for channel := range j.byApp[app] {
 		j.ChannelChanged(app, channel)
 	}
@@ -47,7 +51,7 @@ func (j *jobWatches) allChanged() {
 
 // take returns the watches whose channels have changed since the previous call.
 func (j *jobWatches) take() (due []*jobWatch) {
-	due, j.due = j.due, nil
+	due, j.due, j.changed = j.due, nil, false
 	for _, w := range due {
 		w.due = false
 	}

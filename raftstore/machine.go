@@ -47,6 +47,7 @@ type notes struct {
 	events    uint64   // number of new events
 	apps      []string // that have new events
 	restored  bool     // the whole state was replaced
+	jobs      bool     // the state of a job
 	entries   uint64
 	bytes     uint64
 	sessions  []uint64 // workers whose assignments changed
@@ -106,6 +107,7 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	}
 	n.events = m.state.Events().LastSeq() - before
 	n.apps, n.sessions = m.state.TakeChanges()
+	n.jobs = m.jobWatches.changed
 	watches := m.jobWatches.take()
 	m.publish()
 	m.mu.Unlock()

@@ -40,7 +40,9 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		if err != nil {
 			return appendRefusal(nil, err), nil
 		}
-		return appendNewest(nil, view.Index), nil
+		return s.answerIndex(view), nil
+	case forwardWaiting:
+		return s.forwardedWaiting(string(body)), nil
 	case forwardReport:
 		return s.reportTo(string(body)).Append([]byte{statusReport}), nil
 	case forwardWake:

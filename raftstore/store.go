@@ -57,12 +57,14 @@ type Store struct {
 	mirroring  Mirroring
 	trimmer    trimmer
 	reads      reads
+	waiters    waiters
 
 	leaderChanged  wakeup.Signal // cap 1, for LeaderChanged
 	changed        wakeup.Signal // cap 1, for Changed
 	membersChanged wakeup.Signal // cap 1, from the FSM to saveRepairState
 	leaderMoved    wakeup.Signal // cap 1, from raft's observer to watch
 	placed         wakeup.Signal // cap 1, from the FSM to watch
+	newLeader      signal        // the leader or the term may have changed
 	advanced       signal        // an entry was applied
 
 	ctx     context.Context // ends when stopping begins
@@ -95,6 +97,7 @@ func Open(config Config) (*Store, error) {
 		stopped: make(chan struct{}), calls: raftnet.NewQuietTransport(config.CommitTimeout),
 	}
 	s.calls.Beats.Period = config.Heartbeat / raftnet.BeatsPerTimeout
+	s.calls.CanWait, s.calls.CanAsk = fsm.CanWait, s.canAsk
 	s.initParts()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.node = &leadership.Node{ID: config.NodeID, Transport: s.calls, Election: config.Election, IsLeader: s.IsLeader, Life: s.ctx, Go: s.spawnLoop}
@@ -198,7 +201,8 @@ func (s *Store) startRaft() error {
 	guarded := votes.NewTransport(network, s.votes, s.witness, votes.ResendFilter{Disk: s.disk, Cache: log, Progress: s.raftProgress})
 	s.gate.Transport = guarded
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
-	s.calls.Transport = &s.gate
+	preVotes := &raftnet.PreVotes{Transport: &s.gate, Round: 2 * s.config.Election, Stop: s.ctx.Done()}
+	s.calls.Transport = preVotes
 	transport := guarded.OrderHeartbeats(s.calls, func(term uint64) bool {
 		return s.started.Load() && term <= s.raft.CurrentTerm() && s.raft.State() == raft.Follower
 	})
@@ -219,7 +223,9 @@ func (s *Store) startRaft() error {
 	}
 	s.node.Raft = s.raft
 	s.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
-		switch o.Data.(type) {
+		switch data := o.Data.(type) {
+		case raft.RequestPreVoteRequest:
+			preVotes.Received(&data)
 		case raft.RaftState, raft.LeaderObservation:
 			s.calls.Release()
 			s.leaderMoved.Raise()

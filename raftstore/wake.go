@@ -216,5 +216,5 @@ func (l *WorkerLog) forwardedWake(ctx context.Context, body []byte) ([]byte, err
 	if err := l.Apply(ctx, *c); err != nil {
 		return appendRefusal(nil, err), nil
 	}
-	return appendNewest(nil, l.store.View().Index), nil
+	return l.store.answerIndex(l.store.View()), nil
 }

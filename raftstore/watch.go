@@ -37,6 +37,12 @@ func (s *signal) fire() {
 // onApplied runs on raft's FSM goroutine after each batch: it only counts and wakes others.
 func (s *Store) onApplied(n notes) {
 	s.calls.Committed(n.index)
+	if n.jobs || len(n.sessions) > 0 { // a transition can assign or stop a job, and its workers and viewers wait on any node
+		s.calls.Flush()
+	}
+	if n.servers {
+		s.updateVoters()
+	}
 	s.witness.Saw(s.config.NodeID, n.index)
 	s.advanced.fire()
 	for _, session := range n.sessions {
@@ -93,6 +99,8 @@ func (s *Store) watch(known string) {
 			if !s.IsLeader() {
 				s.tables.clock.resigned()
 			}
+			s.updateVoters()
+			s.newLeader.fire()
 			s.channels.proposer.leaderChanged()
 			s.mirroring.changed.fire()
 			s.leaderChanged.Raise()

@@ -37,6 +37,7 @@ func (n *Node) Transfer(ctx context.Context, term uint64, voters []raft.Server) 
 	if !t.await(ctx, 4*n.Election, func() bool { return n.Writes.load().running == 0 }) {
 		return t.unlessDeposed(errors.New("the leader's pending writes did not complete in time; check the disks of the voters, and retry"))
 	}
+	n.Transport.Flush()
 	if !t.await(ctx, n.Election, func() bool { return t.hasEntry(successor, n.Raft.LastIndex()) }) {
 		return t.unlessDeposed(ErrNoSuccessor)
 	}
@@ -55,6 +56,7 @@ func (n *Node) Transfer(ctx context.Context, term uint64, voters []raft.Server) 
 // choose returns the first of the voters that answers a ping, and has the entries that existed at the time of the call.
 func (t transfer) choose(ctx context.Context, voters []raft.Server) (successor raft.Server, found bool) {
 	last := t.Raft.LastIndex()
+	t.Transport.Flush()
 	pings := t.ping(voters)
 	var responsive []raft.Server
 	unreachable := 0

@@ -19,63 +19,79 @@ import (
 // that moment. It is small compared with the margin between the leader's lease and the followers' timeout.
 const earlyFresh = 10 * time.Millisecond
 
-// earlyCall is a request with entries that the leader had not stored yet.
-type earlyCall struct {
+// call is a request with its outcome. An early one has entries that Raft has not asked to send yet.
+type call struct {
 	request raft.AppendEntriesRequest
-	done    chan struct{} // closed when the fields below are set
+	done    chan struct{} // of an early call; closed when the fields below are set
 
 	response raft.AppendEntriesResponse
 	err      error
 	at       time.Time
+	took     time.Duration
 }
 
-// covers reports whether the call includes a request, so that the follower would answer both alike.
-func (c *earlyCall) covers(r *raft.AppendEntriesRequest) bool {
-	return c != nil && c.request.Term == r.Term && c.request.PrevLogEntry == r.PrevLogEntry && len(c.request.Entries) >= len(r.Entries)
+func (c *call) run(network Transport, id raft.ServerID, target raft.ServerAddress) {
+	began := time.Now()
+	c.err = network.AppendEntries(id, target, &c.request, &c.response)
+	c.at = time.Now()
+	c.took = c.at.Sub(began)
+}
+
+func lastEntry(r *raft.AppendEntriesRequest) uint64 { return r.PrevLogEntry + uint64(len(r.Entries)) }
+
+// covers reports whether an early call includes a request, so that the follower would answer both alike.
+func (c *call) covers(r *raft.AppendEntriesRequest) bool {
+	return c != nil && c.request.Term == r.Term && c.request.PrevLogEntry <= r.PrevLogEntry && r.PrevLogEntry < lastEntry(&c.request) &&
+		lastEntry(r) <= lastEntry(&c.request)
+}
+
+// storedEntries returns the entries of a request that the call covers, and the call's further ones that Raft can already read from its log.
+// storing is the first entry that it cannot, or 0.
+func (c *call) storedEntries(r *raft.AppendEntriesRequest, storing uint64) []*raft.Log {
+	entries := c.request.Entries[r.PrevLogEntry-c.request.PrevLogEntry:]
+	n := len(r.Entries)
+	for n < len(entries) && (storing == 0 || entries[n].Index < storing) {
+		n++
+	}
+	return entries[:n:n]
 }
 
 // await waits for the response, and reports whether it is fresh.
-func (c *earlyCall) await() bool {
+func (c *call) await() bool {
 	<-c.done
 	return time.Since(c.at) <= earlyFresh
 }
 
-// Storing is called before entries are stored, and returns the function to call afterward. It also releases the delayed requests.
+// Storing is called before entries are stored, and returns the function to call afterward. It sends them to the followers that are due.
 func (t *QuietTransport) Storing(entries []*raft.Log) (stored func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.entry, t.storing = entries[len(entries)-1].Index, entries
+	t.storing = entries[0].Index
 	for _, e := range entries {
-		if e.Type != raft.LogCommand { // a configuration takes effect on receipt, so the leader must have it first
-			t.storing = nil
-		}
+		t.schedule.add(e, e.Type != raft.LogCommand || !t.CanWait(e.Data))
 	}
-	for id, f := range t.followers {
-		t.sendEarly(id, f)
-	}
-	t.wake()
+	t.sendDue()
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.storing = nil
+		t.storing = 0
 	}
 }
 
-// sendEarly sends the entries that are being stored, if they continue what the follower has acknowledged in their term. That term is one
-// in which this node has led, which is not true of every entry that it stores. mu is held.
+// sendEarly sends the rest of the log, if it continues what the follower has acknowledged in its term. That term is one in which this node
+// has led, which is not true of every entry that it stores. mu is held.
 func (t *QuietTransport) sendEarly(id raft.ServerID, f *follower) {
-	if t.stopped || t.storing == nil || f.calling || f.next.Term != t.storing[0].Term || f.next.PrevLogEntry+1 != t.storing[0].Index ||
-		f.early.covers(&f.next) {
+	entries := t.schedule.after(positionOf(&f.next))
+	if t.stopped || entries == nil || f.calling || f.early.covers(&f.next) {
 		return
 	}
-	c, address := &earlyCall{request: f.next, done: make(chan struct{})}, f.address
-	c.request.Entries, c.request.LeaderCommitIndex = t.storing, max(f.next.LeaderCommitIndex, t.commit)
+	c, address := &call{request: f.next, done: make(chan struct{})}, f.address
+	c.request.Entries, c.request.LeaderCommitIndex = entries, t.schedule.commitFor(positionOf(&f.next))
 	f.early = c
 	t.calls.Go(func() {
 		defer close(c.done)
 		stack.Grow()
-		c.err = t.Transport.AppendEntries(id, address, &c.request, &c.response)
-		c.at = time.Now()
+		c.run(t.Transport, id, address)
 	})
 }
 

@@ -60,11 +60,13 @@ func TestEarlyCalls(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				to, q := &slowFollower{}, NewQuietTransport(time.Second)
 				q.Transport = to
+				var acknowledged uint64
 				send := func(r raft.AppendEntriesRequest) {
 					var resp raft.AppendEntriesResponse
 					if err := q.AppendEntries("n1", "n1:1", &r, &resp); err != nil || !resp.Success {
 						t.Errorf("%+v: %+v, %v", r, resp, err)
 					}
+					acknowledged = lastEntry(&r) // Raft reads the entries after the call
 				}
 				send(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 6, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 7, Term: 1}}})
 				next := raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, PrevLogTerm: 1}
@@ -82,7 +84,9 @@ func TestEarlyCalls(t *testing.T) {
 				stored()
 				held.Wait()
 				next.Term, next.Entries = c.entry.Term, []*raft.Log{&c.entry}
-				send(next)
+				if acknowledged < c.entry.Index {
+					send(next)
+				}
 				if got, took := to.take(), time.Since(began); got != c.own || took != c.takes {
 					t.Errorf("after the sync: sent %q and took %v, want %q and %v", got, took, c.own, c.takes)
 				}

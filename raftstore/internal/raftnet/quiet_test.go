@@ -62,7 +62,7 @@ func TestCallsThatTellNothingWait(t *testing.T) {
 		takes("that entry", call(7, 7, 8), 0)
 		in(time.Millisecond, func() { q.Committed(8) })
 		takes("nothing, until it is committed", call(8, 7), time.Millisecond)
-		takes("its commit", call(8, 8), 0)
+		takes("that commit again, which the delayed request has announced", call(8, 8), timeout)
 		in(time.Millisecond, q.Release)
 		takes("nothing, and leadership changes", call(8, 8), time.Millisecond)
 		to.err = context.DeadlineExceeded

@@ -200,6 +200,7 @@ func (s PullSource) WaitApplied(ctx context.Context, seq uint64) error {
 
 // WaitEvents implements pull.Source.
 func (s PullSource) WaitEvents(ctx context.Context, app string, after uint64) error {
+	defer s.Store.Events().Expect()()
 	for {
 		changed := s.Changed(app)
 		if floor, _, events := s.Store.Events().Read(app, after, 1); floor > after || len(events) > 0 {
