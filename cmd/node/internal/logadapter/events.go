@@ -184,6 +184,7 @@ func (s PullSource) Timelines() event.Timelines { return s.Store.Events().Timeli
 
 // Events implements pull.Source. It starts at the app's floor if that is above after.
 func (s PullSource) Events(app string, after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
+	defer s.Store.Events().Expect()() // for the next request of a reader that polls without waiting
 	for {
 		floor, last, events := s.Read(app, after, limit)
 		if after >= floor {
