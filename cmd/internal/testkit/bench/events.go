@@ -42,6 +42,7 @@ type events struct {
 	Seconds   int           `default:"6" help:"Duration of each measurement."`
 	SyncDelay time.Duration `help:"Add this to every fsync and fdatasync of the servers, as on a network volume."`
 	Traces    string        `type:"existingdir" help:"Write execution traces of the Innkeeper nodes to this directory, for go tool trace. Tracing distorts the other figures."`
+	Profiles  string        `type:"existingdir" help:"Write CPU profiles of the Innkeeper nodes to this directory, unless --traces is set."`
 }
 
 // eventSystem is a cluster in which clients create and delete items, and one observer is told of both.
@@ -145,7 +146,10 @@ func (e *events) measure(ctx context.Context, c *eventContender) error {
 		run := newRun(rate * int((eventLeadIn + period).Seconds()))
 		used, count, err := run.measureSteadyState(ctx, system, rate, func() error {
 			if e.Traces != "" && system.cluster != nil {
-				return system.cluster.trace(ctx, e.Seconds, filepath.Join(e.Traces, fmt.Sprintf("%s-%d", c.name, rate)))
+				return system.cluster.record(ctx, "trace", e.Seconds, filepath.Join(e.Traces, fmt.Sprintf("%s-%d", c.name, rate)))
+			}
+			if e.Profiles != "" && system.cluster != nil {
+				return system.cluster.record(ctx, "profile", e.Seconds, filepath.Join(e.Profiles, fmt.Sprintf("%s-%d", c.name, rate)))
 			}
 			return sleep(ctx, period)
 		})

@@ -13,7 +13,7 @@ type eventRow struct {
 }
 
 var eventRows = []eventRow{
-	{figure: figure{"CPU", "ms", 0.7, "etcd"}, of: func(c eventCost) float64 { return c.cpuMs }},
+	{figure: figure{"CPU", "ms", 0.65, "etcd"}, of: func(c eventCost) float64 { return c.cpuMs }},
 	{figure: figure{"Voluntary context switches", "", 0, ""}, of: func(c eventCost) float64 { return c.switches }},
 	{figure: figure{"Bytes written to disk", "KB", 0.9, "etcd"}, of: func(c eventCost) float64 { return c.diskKB }},
 	{figure: figure{"Attach or put confirmed, p50", "ms", 1, "etcd"}, of: func(c eventCost) float64 { return c.confirmedMs }},

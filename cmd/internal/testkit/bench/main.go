@@ -29,6 +29,8 @@ type commands struct {
 	Everyday everyday `cmd:"" help:"Compare idle nodes, the start and publishes in a cluster with Centrifugo and etcd; scripts/bench everyday installs them."`
 	Wide     wide     `cmd:"" help:"Measure every feature on a small and a large input, and print the worst ratios first; scripts/bench wide installs Centrifugo."`
 
+	Followers followers `cmd:"" help:"Measure first attaches while the follower that completes the quorum is killed, paused or slowed."`
+
 	Empty      emptyCmd   `cmd:"" hidden:""`
 	StormCrowd stormCrowd `cmd:"" hidden:""`
 }

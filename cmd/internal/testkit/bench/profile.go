@@ -31,15 +31,15 @@ func (b *bench) profile(ctx context.Context, name string, nodes []*process.Node)
 	return all.Wait
 }
 
-// trace writes an execution trace of each node's next seconds to a file whose name begins with prefix.
-func (c *cluster) trace(ctx context.Context, seconds int, prefix string) error {
+// record writes an execution trace or a CPU profile of each node's next seconds to a file whose name begins with prefix. kind is "trace" or "profile".
+func (c *cluster) record(ctx context.Context, kind string, seconds int, prefix string) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(c.nodes))
 	for i, n := range c.nodes {
 		all.Go(func() {
-			content, err := callNode(ctx, "GET", fmt.Sprintf("%s/debug/pprof/trace?seconds=%d", n.Admin, seconds), "")
+			content, err := callNode(ctx, "GET", fmt.Sprintf("%s/debug/pprof/%s?seconds=%d", n.Admin, kind, seconds), "")
 			if err == nil {
-				err = os.WriteFile(fmt.Sprintf("%s-%d.trace", prefix, i), []byte(content), 0o600)
+				err = os.WriteFile(fmt.Sprintf("%s-%d.%s", prefix, i, kind), []byte(content), 0o600)
 			}
 			errs[i] = err
 		})
