@@ -158,7 +158,7 @@ func attachEach(ctx context.Context, client *load.Client, channels []string, too
 	return nil
 }
 
-// slowDown lets a node run for a tenth of the time, until ctx or the node ends.
+// slowDown lets a node run for 10% of the time, until ctx ends or the node exits.
 func slowDown(ctx context.Context, n *process.Node) {
 	for n.Signal(syscall.SIGSTOP) == nil && sleep(ctx, 45*time.Millisecond) == nil {
 		if n.Signal(syscall.SIGCONT) != nil || sleep(ctx, 5*time.Millisecond) != nil {
