@@ -29,16 +29,23 @@ func (l *Log) rebuild(env *Env, list []*frame.Delivery, write func(Write)) {
 	last := serial.Parse(list[len(list)-1].Serial)
 	l.last, l.highWatermark = serial.Max(l.last, last), serial.Max(l.highWatermark, last)
 	r := &Replica{buf: buffer{persisted: !env.Persist.UntilSent}}
+	hasHole := false
 	for _, d := range list {
 		stamp, age := serial.Parse(d.Serial), max(time.Duration(env.UnixMs-d.TimeMs)*time.Millisecond, 0)
 		if e := l.buf.at(stamp); e != nil {
 			age = env.Since - e.at // this node's clock may be ahead of the one that published it
 		}
-		if age < env.IDRetention {
+		switch {
+		case age < env.IDRetention:
 			r.add(stamp, env.Since-age, d)
+		case len(r.buf.entries) > 0: // the clock has gone back, and readers would take entries with a hole for all publishes
+			r.buf, hasHole = buffer{persisted: r.buf.persisted}, true
 		}
 	}
 	if len(r.buf.entries) == 0 {
+		if hasHole { // inherited entries remain, and only the disk may have those that follow
+			l.expired = serial.Max(l.expired, last)
+		}
 		return
 	}
 	l.Adopt(r)
