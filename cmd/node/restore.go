@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
+	channelevent "innkeeper/channel/event"
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -18,7 +19,9 @@ import (
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
+	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/dispatch/rules"
 )
 
 // Restore makes the data directory of the first node of a new cluster from a backup and, unless messages is "", from a backup of messages.
@@ -88,12 +91,27 @@ func (r *restorer) writeFiles(dir string) error {
 }
 
 func (r *restorer) addedRows(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
-	puts := restoredRows(node, rows, r.findOwners())
+	puts := append(restoredRows(node, rows, r.findOwners()), OwedRestores(rows)...)
 	if r.asCopy {
 		puts = append(puts, recovery.CopyRows()...)
 	}
 	if r.asCopy && r.level < protocol.LevelOldest { // a release that does not know copies would contact the original's backends
 		puts = append(puts, raftstore.LevelRow(protocol.LevelOldest, version.Current))
+	}
+	return puts
+}
+
+// OwedRestores returns the rows that make rules with a date in the future report a restore or a recovery. The state must already have its
+// record of the restore.
+func OwedRestores(rows func(table string) []raftstore.Row) (puts []raftstore.Put) {
+	var restore channelevent.Restore
+	for _, row := range rows(channelevent.RestoreTable) {
+		if row.Key == channelevent.RestoreKey {
+			restore, _ = channelevent.DecodeRestore(row.Value) // without a time, every rule gets a row
+		}
+	}
+	for _, p := range rules.OwedRestores(tableRows(rows(authority.TableApps)), tableRows(rows(rules.WebhookTable)), restore.TimeMs) {
+		puts = append(puts, raftstore.Put(p))
 	}
 	return puts
 }

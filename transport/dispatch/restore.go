@@ -6,16 +6,11 @@ import (
 	"fmt"
 
 	"innkeeper/channel/event"
-	"innkeeper/channel/serial"
-	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 )
 
 // Restores tracks which rules still owe their target a gap marker after a restore or a recovery (guarantee G18). With a nil Log, none does.
-type Restores struct {
-	Log   tables.Log
-	Clock *clock.Clock
-}
+type Restores struct{ Log tables.Log }
 
 // Due returns the restore that a rule has to report, if there is one. A rule that was created at run time after it has lost nothing.
 func (r Restores) Due(rule *Rule) (restore event.Restore, due bool) {
@@ -33,15 +28,17 @@ func (r Restores) Due(rule *Rule) (restore event.Restore, due bool) {
 	return restore, true
 }
 
-// createdAfter reports whether a rule has certainly been created after a restore. A wrong date does not tell that.
-func (r Restores) createdAfter(rule *Rule, restore event.Restore) bool {
-	misdated := rule.Start.Corrected || serial.IsAhead(rule.Since, r.Clock.Now().UnixMilli())
-	// The order of events still shows it after the clock has reached that date. A Pusher webhook can begin before its creation.
-	precedesEvent := rule.Format != Pusher && rule.After < restore.Seq
-	return rule.Since > restore.TimeMs && !misdated && !precedesEvent
+// OwedRestore returns the row with which a restore notes that it has found a rule whose Since is later than the restore itself. name is
+// Rule.Cursor. The row does not apply to a later rule with that name, and Record replaces it.
+func OwedRestore(name string, since int64) tables.Put {
+	return tables.Put{Table: event.RestoreTable, Key: name, Value: fmt.Appendf(nil, "owed %d", since)}
 }
 
-// Reported returns the row that Record has written, or the zero value.
+func (r Restores) createdAfter(rule *Rule, restore event.Restore) bool {
+	return rule.Since > restore.TimeMs && !bytes.Equal(r.Reported(rule).Value, OwedRestore(rule.Cursor(), rule.Since).Value)
+}
+
+// Reported returns the row that Record has written, that of OwedRestore, or the zero value.
 func (r Restores) Reported(rule *Rule) tables.Row {
 	row, _ := r.Log.Row(event.RestoreTable, rule.Cursor())
 	return row

@@ -30,6 +30,8 @@ type RecoverOptions struct {
 	DryRun bool
 	// Inspect receives the partitions and the rows that were found, before anything is changed. It may be nil.
 	Inspect func(partitions ring.Table, rows func(table string) []fsm.Row)
+	// Rows returns rows to add to the state of the new cluster. It may be nil.
+	Rows func(rows func(table string) []fsm.Row) []fsm.Put
 }
 
 // Recovered describes the state that Recover found.
@@ -264,6 +266,9 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 	}
 	r.ClusterID = NewClusterID()
 	state.StartNewCluster(r.ClusterID, node, kept, time.Now().UnixMilli())
+	if o.Rows != nil {
+		state.AddRows(o.Rows(state.TableRows))
+	}
 	state.SetIndex(s.last.Index)
 	m := manifest{node: node, cluster: r.ClusterID, writer: protocol.LevelNewest}
 	return r, replaceState(path, m, func(disk Disk) error { return storeState(state, disk, max(s.term, s.last.Term, 1)) })

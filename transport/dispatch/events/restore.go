@@ -7,9 +7,7 @@ import (
 	"innkeeper/transport/dispatch"
 )
 
-func (c *Config) restores() dispatch.Restores {
-	return dispatch.Restores{Log: c.Parked, Clock: c.Clock}
-}
+func (c *Config) restores() dispatch.Restores { return dispatch.Restores{Log: c.Parked} }
 
 // openRestoreGap queues the marker of a restore, unless another marker is still waiting. No event is read before both are accepted.
 func (d *driver) openRestoreGap(now time.Time) {

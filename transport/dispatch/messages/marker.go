@@ -47,9 +47,7 @@ type marker struct {
 	repeatedRestore uint64        // the version of dispatch.Restores.Reported after which this node has repeated its counts
 }
 
-func (l *countStore) restores() dispatch.Restores {
-	return dispatch.Restores{Log: l.Log, Clock: l.engine.cfg.Clock}
-}
+func (l *countStore) restores() dispatch.Restores { return dispatch.Restores{Log: l.Log} }
 
 // mayOweMarker reports whether one of the rules has to report a restore, or may have to report that it was disabled for too long.
 func (l *countStore) mayOweMarker(rules []*rule) bool {

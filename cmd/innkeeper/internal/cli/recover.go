@@ -8,6 +8,7 @@ import (
 	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/datadir"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
@@ -94,7 +95,7 @@ func (c RecoverCmd) Run(env terminal.Env) (err error) {
 	if err := c.confirm(env, impactf("This makes %s the only voter of a new cluster. Changes that only other nodes have are lost.", terminal.Printable(c.DataDir))); err != nil {
 		return err
 	}
-	r, err := raftstore.Recover(c.DataDir, raftstore.RecoverOptions{Keep: c.Keep, AcceptLoss: c.AcceptLoss})
+	r, err := raftstore.Recover(c.DataDir, raftstore.RecoverOptions{Keep: c.Keep, AcceptLoss: c.AcceptLoss, Rows: node.OwedRestores})
 	restoreOwner(env, c.DataDir, err)
 	if err != nil {
 		return explainLoss(err)
