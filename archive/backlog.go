@@ -240,8 +240,11 @@ func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
 			return err
 		}
 		st, _, err := e.state(number)
-		st.Keep = st.keep
-		newest = s.HiddenUpTo(st.Usage)
+		newest = st.Hidden
+		if err == nil && st.keep.Group == BacklogGroup {
+			newest, err = s.opt.expiredIn(e, number)
+			newest = later(newest, st.Hidden)
+		}
 		if err != nil || st.Sent == (Serial{}) && s.opt.Lag() == 0 {
 			return err
 		}

@@ -11,22 +11,65 @@ import "slices"
 // Hides reports whether a publish is stored only for rules, although its channel is not in BacklogGroup.
 func (u *Usage) Hides(at Serial) bool { return u.Hidden != (Serial{}) && !u.Hidden.Less(at) }
 
-// HiddenUpTo returns up to where clients must not read a channel that this or another archive has listed. For a channel in BacklogGroup,
-// that is what would stay hidden if it left the group now.
-func (s *Store) HiddenUpTo(u Usage) Serial {
-	if u.Keep.Group != BacklogGroup || s.opt.Expired == nil {
-		return u.Hidden
+// Hidden returns what clients must not read of a channel that this or another archive has listed: all publishes up to a serial, and some
+// interim ones. For a channel in BacklogGroup, that is what would stay hidden if it left the group now. Publishes that are still in memory
+// are visible.
+func (s *Store) Hidden(c Channel, u Usage) (upTo Serial, interim Spans, err error) {
+	if s.opt.Expired == nil || u.Keep.Group != BacklogGroup && u.Interim == "" {
+		return u.Hidden, "", nil
 	}
-	return later(u.Hidden, s.opt.Expired())
+	expired := s.opt.Expired()
+	err = s.use(func(e *engine) error {
+		number, found, err := e.number(c)
+		if err == nil && found {
+			expired, err = s.opt.expiredIn(e, number)
+		}
+		return err
+	})
+	upTo = u.Hidden
+	if u.Keep.Group == BacklogGroup {
+		upTo = later(upTo, expired)
+	}
+	return upTo, u.Interim.between(Serial{}, expired), err
+}
+
+// expiredIn returns up to where the committed publishes of a channel have left memory. That is later than Options.Expired if the clock has
+// gone back. A publish with a date in the future has no known age, and counts as expired.
+func (o *Options) expiredIn(e *engine, number uint64) (upTo Serial, err error) {
+	if o.Expired == nil {
+		return upTo, nil
+	}
+	upTo = o.Expired()
+	if o.Published == nil {
+		return upTo, nil
+	}
+	iter, err := pebbleDB(e).NewIter(rangeBounds(Range{}, number))
+	if err != nil {
+		return upTo, err
+	}
+	horizon, firstRecent := o.horizonMs(), last
+	recent := func(at Serial) bool {
+		ms, displaced := o.displaced(at, iter.Value())
+		return ms <= horizon && (!displaced || ms >= upTo.Ms)
+	}
+	if seekFirst(iter, number, upTo, recent) {
+		firstRecent = serialAt(iter.Key()[9:])
+	}
+	if iter.Error() == nil && iter.SeekLT(entryKey(number, firstRecent)) {
+		upTo = later(upTo, serialAt(iter.Key()[9:]))
+	}
+	return upTo, iter.Close()
 }
 
 // hideBacklog is called when a stored channel leaves BacklogGroup.
-func (w *writer) hideBacklog(r *row) {
-	upTo := w.HiddenUpTo(Usage{Keep: r.keep, Hidden: r.Hidden})
+func (w *writer) hideBacklog(r *row) error {
+	expired, err := w.opt.expiredIn(w.engine, r.number)
+	upTo := later(r.Hidden, expired)
 	if r.last.Less(upTo) {
 		upTo = r.last
 	}
 	w.setHidden(r, upTo)
+	return err
 }
 
 func (w *writer) setHidden(r *row, upTo Serial) {

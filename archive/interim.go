@@ -66,15 +66,6 @@ func (s Spans) Outside(r Range) (parts []Range) {
 	return parts
 }
 
-// HiddenSpans returns the interim publishes that clients must not read, of a channel that this or another archive has listed. As with
-// HiddenUpTo, those that are still in memory are visible.
-func (s *Store) HiddenSpans(u Usage) Spans {
-	if s.opt.Expired == nil {
-		return ""
-	}
-	return u.Interim.between(Serial{}, s.opt.Expired())
-}
-
 // adjustInterim is called before a publish is added that the channel does not have yet.
 func (w *writer) adjustInterim(r *row, e *Entry) error {
 	switch {
@@ -85,7 +76,11 @@ func (w *writer) adjustInterim(r *row, e *Entry) error {
 	case w.opt.Expired == nil: // a restore copies the ranges as they are
 	case r.last.Less(e.At) && r.Interim.Contains(r.last):
 		// The namespace stores messages again. What clients can read now must not disappear later.
-		r.Interim = w.HiddenSpans(r.Usage)
+		expired, err := w.opt.expiredIn(w.engine, r.number)
+		if err != nil {
+			return err
+		}
+		r.Interim = r.Interim.between(Serial{}, expired)
 	}
 	return w.removeInterim(r, e.At)
 }

@@ -49,7 +49,9 @@ func TestInterimPublishesInAnyOrder(t *testing.T) {
 				}
 				return true
 			}))
-			for _, part := range s.HiddenSpans(u).Outside(r) {
+			_, interim, err := s.Hidden(c, u)
+			must(t, err)
+			for _, part := range interim.Outside(r) {
 				must(t, s.Read(c, part, func(found Serial, _ []byte) bool { got = append(got, found); return true }))
 			}
 			if !slices.Equal(got, want) {

@@ -559,7 +559,9 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 	previousAge := w.opt.ageLimit(&r.keep)
 	if r.stored && keep.Group != r.keep.Group {
 		if r.keep.Group == BacklogGroup {
-			w.hideBacklog(r)
+			if err := w.hideBacklog(r); err != nil {
+				return err
+			}
 		}
 		w.sum(r, r.Usage, -1)
 		r.keep.Group = keep.Group

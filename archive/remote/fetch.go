@@ -122,7 +122,9 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 		pieces, err = differingPieces(ctx, into, from, d.Channel, p)
 	}
 	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep, theirs: d.theirs}
-	t.theirs.Hidden = into.HiddenUpTo(d.theirs)
+	if err == nil {
+		t.theirs.Hidden, _, err = into.Hidden(d.Channel, d.theirs)
+	}
 	for i := 0; i < len(pieces) && err == nil; i++ {
 		err = t.piece(from, pieces[i])
 	}

@@ -138,7 +138,11 @@ func (bw *backupWriter) backUpChannel(ctx context.Context, s *archive.Store, w *
 	if err := w.Channel(c.Channel, keep, c.Sent, c.Ahead); err != nil {
 		return err
 	}
-	c.Hidden = s.HiddenUpTo(c.Usage)
+	hidden, _, err := s.Hidden(c.Channel, c.Usage)
+	if err != nil {
+		return err
+	}
+	c.Hidden = hidden
 	return c.read(ctx, func(e archive.Entry) error {
 		e.Hidden, e.Interim = c.Hides(e.At), c.Interim.Contains(e.At)
 		return w.Publish(e)

@@ -22,7 +22,9 @@ func (m *Messages) ForClients(c frame.Position) history.Source {
 	hidden, err := s.BeyondLimits(channelOf(c))
 	m.check(err)
 	var source history.Source = clientSource{m}
-	if spans := s.HiddenSpans(m.usage(c)); spans != "" {
+	_, spans, err := s.Hidden(channelOf(c), m.usage(c))
+	m.check(err)
+	if spans != "" {
 		source = withoutInterim{source, spans}
 	}
 	return history.Hiding(source, stampOf(hidden))
@@ -80,9 +82,12 @@ func (rd *reader) readOn(peer remote.Source, c archive.Channel, r archive.Range,
 	if err != nil {
 		return err
 	}
-	s := rd.store.Load()
-	r.After = later(r.After, s.HiddenUpTo(theirs))
-	return readParts(s.HiddenSpans(theirs).Outside(r), yield, func(part archive.Range, yield func(archive.Serial, []byte) bool) error {
+	hidden, interim, err := rd.store.Load().Hidden(c, theirs)
+	if err != nil {
+		return err
+	}
+	r.After = later(r.After, hidden)
+	return readParts(interim.Outside(r), yield, func(part archive.Range, yield func(archive.Serial, []byte) bool) error {
 		return peer.Read(c, part, yield)
 	})
 }
