@@ -9,6 +9,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/attributes"
+	"innkeeper/cmd/node/internal/displacement"
 	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
@@ -59,6 +60,7 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 			case attributes.Table, audit.Table, replicas.Name, recorder.TableTaken:
 			case publicguard.Table, issuance.Table: // the settings of a file produce them
 			case meter.TableWatermark, attribution.Table, coverage.Table: // usage itself is in other tables
+			case displacement.Table: // a wrong date at the first boot produces it
 			case tenancy.Table: // it only lists app IDs; whatever those apps own is in other tables
 			case meter.TableRows:
 				if !meter.IsDocument(row.Key) { // an idle account has statements too
