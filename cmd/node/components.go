@@ -159,7 +159,7 @@ func (b *boot) addChannels() error {
 		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
 		Brake: b.brake, Rules: b.delivery.Messages, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console, AppOf: b.catalog.Apps.App,
 		Log: wrapped[host.Log](hooks.log, logadapter.ChannelLog{Store: store, Downtime: &coverage.Downtime{Log: b.view.Log}}), WrapOwner: hooks.owner,
-		UserConnected: b.accounting.Users.Collector.Note, Displacement: displaced, CheckTime: b.delivery.SetBack.Check,
+		UserConnected: b.accounting.Users.Collector.Note, Displacement: displaced, CheckTime: b.delivery.CheckTime,
 	})
 	b.group.Go(b.plane.Shedder.Run, b.plane.Closures.Index.Run, b.plane.Closures.Removals.Run, b.plane.JobStates.Run)
 	b.group.Defer(b.plane.Close)

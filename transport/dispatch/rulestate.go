@@ -32,6 +32,8 @@ type Start struct {
 	Corrected bool
 	// SerialMs is set if the clock had gone back when the rule began or was corrected. The rule's own serials have at least this Unix time.
 	SerialMs int64
+	// Added is set if the rule was added while this process ran, and while serials were ahead of the clock.
+	Added bool
 }
 
 // Version returns the rule without its State and Start, which change without interrupting its requests.

@@ -119,6 +119,22 @@ func TestMisdatedRuleReportsARestore(t *testing.T) {
 	})
 }
 
+// No event follows the rule's creation, so only the restore itself can tell that the rule is older.
+func TestMisdatedRuleReportsARestoreAfterItsDate(t *testing.T) {
+	restorableWithClock(t, "state", func(cluster *nodetest.Cluster, r *restorable, clock *skewedClock) {
+		c, hook := newChatApp(cluster.App(), ""), &bodies{down: true}
+		cluster.Backend.Handle("/other", hook)
+		clock.set(3 * time.Minute)
+		c.Change("POST", "/rules", `{"id":"r","source":"channel.state","target":{"url":"http://`+nodetest.BackendAddr+`/other"}}`)
+		clock.set(0)
+		r.restore(cluster, c.backUp(func() {}), func() {})
+		time.Sleep(3 * time.Minute)
+		clock.restart(cluster.Demo(), 0)
+		hook.setDown(false)
+		c.Eventually("the rule has sent a marker", func() error { return hook.expect(`"reason":"restore"`, 1) })
+	})
+}
+
 // besideABacklog runs a node with a rule whose target is down. later is the target of a second rule, which add creates.
 func besideABacklog(t *testing.T, test func(a *nodetest.App, clock *skewedClock, later *inbox, add func())) {
 	for _, inFile := range []bool{false, true} {
@@ -131,21 +147,6 @@ func besideABacklog(t *testing.T, test func(a *nodetest.App, clock *skewedClock,
 			test(a, &clock, later, func() { addRule(a, inFile, "other", "http://"+nodetest.BackendAddr+"/later") })
 		})
 	}
-}
-
-// awaitAtLeastOnce is like await, but allows the repeats that a restart can cause.
-func (b *inbox) awaitAtLeastOnce(a *nodetest.App, want []string) {
-	a.T.Helper()
-	want = slices.Sorted(slices.Values(want))
-	check := func() error {
-		if got, gaps := b.received(); !slices.Equal(slices.Compact(got), want) || gaps > 0 {
-			return fmt.Errorf("the target has %d gap items and %v, want %v", gaps, got, want)
-		}
-		return nil
-	}
-	a.Eventually("the messages are delivered", check)
-	time.Sleep(20 * time.Second)
-	a.Must(check())
 }
 
 func TestBootWithAnEarlyDateAddsNoBacklogToARule(t *testing.T) {
@@ -162,7 +163,7 @@ func TestBootWithAnEarlyDateAddsNoBacklogToARule(t *testing.T) {
 		clock.restart(a, 0)
 		own = append(own, publishTexts(a, "after", 2, 2)...)
 		later.setDown(false)
-		later.awaitAtLeastOnce(a, own)
+		later.await(a, own)
 	})
 }
 
@@ -178,7 +179,61 @@ func TestNewRuleReceivesNoMisdatedBacklog(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		clock.restart(a, 0)
 		later.setDown(false)
-		later.awaitAtLeastOnce(a, own)
+		later.await(a, own)
+	})
+}
+
+func TestNewRuleReceivesNoMisdatedBacklogWithoutARestart(t *testing.T) {
+	besideABacklog(t, func(a *nodetest.App, clock *skewedClock, later *inbox, add func()) {
+		clock.set(time.Hour)
+		publishTexts(a, "misdated", 2, 2)
+		clock.set(0)
+		later.setDown(true)
+		add()
+		time.Sleep(5 * time.Second)
+		own := publishTexts(a, "own", 1, 1)
+		clock.set(30 * time.Minute) // these have a date in the future too, and one that precedes the backlog
+		own = append(own, publishTexts(a, "wrong", 3, 3)...)
+		clock.set(0)
+		time.Sleep(time.Minute)
+		later.setDown(false)
+		later.await(a, own)
+	})
+}
+
+func TestRunningClockThatGoesBackAddsNoBacklogToARule(t *testing.T) {
+	besideABacklog(t, func(a *nodetest.App, clock *skewedClock, later *inbox, add func()) {
+		publishTexts(a, "backlog", 3, 3)
+		time.Sleep(30 * time.Second)
+		later.setDown(true)
+		add()
+		time.Sleep(5 * time.Second)
+		clock.set(-time.Hour)
+		own := publishTexts(a, "early", 2, 2)
+		time.Sleep(5 * time.Second)
+		clock.restart(a, 0)
+		later.setDown(false)
+		later.await(a, own)
+	})
+}
+
+func TestNewPersistHidesTheBacklogWhileSerialsAreAhead(t *testing.T) {
+	var clock skewedClock
+	withRule := func(c *config.Config) { c.Apps[0].Rules = []config.Rule{messageRule} }
+	nodetest.Run(t, nodetest.Options{Tune: clock.tune, Configure: withRule}, func(c *nodetest.Cluster) {
+		a := c.Demo()
+		c.Backend.Handle("/inbox", &inbox{down: true})
+		clock.set(time.Hour)
+		publishTexts(a, "misdated", 2, 2)
+		clock.set(0)
+		publishText(a, "chat:0", "m-displaced")
+		time.Sleep(5 * time.Minute)
+		changeApp(a, false, func(app *config.App) { app.Namespaces = []config.Namespace{{ID: "chat", Persist: new(72 * time.Hour)}} })
+		awaitStored(a, "chat:0")
+		awaitStored(a, "chat:1")
+		publishText(a, "chat:0", "m-stored")
+		time.Sleep(5 * time.Minute)
+		awaitStored(a, "chat:0", "m-stored")
 	})
 }
 

@@ -10,15 +10,16 @@ import (
 // A rule that is Holding keeps its queue and selects its channels as before, so their messages wait for it. It sends nothing. So does a rule
 // that is Kept after it has run in this process, but its worker is stopped.
 
-// follow applies the State and the Start of the rule's latest version. app.mu is held.
-func (r *rule) follow(latest *dispatch.Rule, now time.Time) {
-	r.start.learn(latest, now)
+// follow applies the State and the Start of the rule's latest version, and returns the result of ruleStart.learn. app.mu is held.
+func (r *rule) follow(latest *dispatch.Rule, now time.Time) (hasForeign bool) {
+	hasForeign = r.start.learn(latest, now, r.peaks)
 	wasDisabled := r.isDisabled()
 	r.state = latest.State
 	if wasDisabled && !r.isDisabled() {
 		r.resumed = true
 		r.Wake()
 	}
+	return hasForeign
 }
 
 // keep returns those of the app's rules that are Kept among the latest ones, and puts them in that state. a.mu is held.

@@ -23,7 +23,7 @@ func TestOnlyDistantSerialsExcludeOlderPublishes(t *testing.T) {
 func TestStartFollowsClusterTime(t *testing.T) {
 	cluster := time.Now().Add(time.Hour) // this node's clock is behind
 	r, start := &dispatch.Rule{Since: cluster.UnixMilli()}, newRuleStart()
-	start.learn(r, cluster)
+	start.learn(r, cluster, &timePeaks{})
 	if got, want := start.ms.Load(), cluster.Add(-sinceSlack).UnixMilli(); got != want {
 		t.Errorf("the rule starts at %d, want %d", got, want)
 	}

@@ -22,6 +22,7 @@ type rule struct {
 	source     channel.RuleSources
 	key        channel.RuleKey
 	start      *ruleStart
+	peaks      *timePeaks
 	group      *runner.Group
 	queue      *queue // guarded by app.mu
 	countStore *countStore
@@ -38,7 +39,7 @@ type rule struct {
 // The new version takes over the queue immediately. If it seemed to have nothing to deliver even briefly, the app's other rules would advance
 // the stored positions past its messages.
 func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
-	r := &rule{Worker: w, cfg: &e.cfg, countStore: e.countStore, group: e.group, app: a, source: channel.SourceHistory, key: keyOf(&w.Rule)}
+	r := &rule{Worker: w, cfg: &e.cfg, peaks: &e.peaks, countStore: e.countStore, group: e.group, app: a, source: channel.SourceHistory, key: keyOf(&w.Rule)}
 	l := limits{
 		lanes: w.Rule.Lanes, batch: w.Rule.Batch, channels: waitingChannelsMax, timeout: w.Rule.Timeout, linger: w.Rule.Linger,
 		deadline: w.Rule.Deadline(), takeover: health.TakeoverDelay(w.Rule.Timeout, e.cfg.LeaseTTL),

@@ -83,6 +83,8 @@ type Engine struct {
 	countStore *countStore   // may be nil
 	letters    *letterKeeper // may be nil
 	apps       sync.Map      // app ID → *app
+	peaks      timePeaks
+	visiting   chan struct{} // has an element during reportUndelivered
 }
 
 // New returns an Engine without rules.
@@ -96,7 +98,7 @@ func New(c Config) *Engine {
 	if c.CountStore != nil {
 		store = c.CountStore.Log
 	}
-	e := &Engine{cfg: c, group: runner.NewGroup(), runtime: runner.New(runner.Config{
+	e := &Engine{cfg: c, group: runner.NewGroup(), visiting: make(chan struct{}, 1), runtime: runner.New(runner.Config{
 		Store: store, Report: c.Report, Defaults: dispatch.Defaults{Lanes: dispatch.DefaultLanes, Batch: dispatch.DefaultBatch},
 		Sink: dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger},
 	})}
@@ -116,14 +118,15 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 	a := found.(*app)
 	a.mu.Lock()
 	counted, started, kept := a.watchesCounts(), false, a.keeps
-	next := make([]*rule, len(workers))
+	next, hasForeign := make([]*rule, len(workers)), false
 	for i, w := range workers {
 		next[i] = a.rule(w.Rule.ID)
 		if next[i] == nil || next[i].Worker != w {
 			next[i] = e.start(a, w, next[i])
 			started = started || next[i].source == channel.SourceOccupancy
 		}
-		next[i].follow(&rules[slices.IndexFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.Rule.ID })], e.cfg.Clock.Now())
+		latest := &rules[slices.IndexFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.Rule.ID })]
+		hasForeign = next[i].follow(latest, e.cfg.Clock.Now()) || hasForeign
 	}
 	next = append(next, a.keep(rules)...)
 	released := a.releasedBy(next)
@@ -136,6 +139,9 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 		e.apps.Delete(id)
 	}
 	a.mu.Unlock()
+	if hasForeign {
+		e.visitBacklog(id, next)
+	}
 	e.letters.wakeIfAny(id)
 	e.countStore.wakeForMembers(id)
 	for _, name := range released {

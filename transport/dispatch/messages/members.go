@@ -171,6 +171,7 @@ func (j *job) isEmpty(ctx context.Context, t *task) (empty bool) {
 
 // TermBegan implements host.RuleNotifier. Partitions begin in bursts, which share one look at the apps.
 func (e *Engine) TermBegan() {
+	e.peaks.current.Store(nil) // it does not cover what the previous owner has stored
 	l := e.countStore
 	if l == nil || l.termBegan.Swap(true) {
 		return

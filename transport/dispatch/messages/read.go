@@ -81,6 +81,7 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 	}
 	nowMs := j.cfg.Clock.Now().UnixMilli()
 	if since > nowMs { // the clock has just gone back, and package rules is about to correct the start
+		j.start.excludeBefore(since, nowMs, j.peaks)
 		since = nowMs - serial.AheadTolerance.Milliseconds()
 	}
 	if err := j.findCursor(ctx, t); err != nil {
@@ -114,7 +115,9 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 		}
 	}
 	t.end, t.more = frame.SerialPosition(last), r.More
-	own := withoutDisplaced(r.Deliveries, since, nowMs)
+	own := j.passForeign(t, r.Deliveries)
+	gap = gap && len(own) == len(r.Deliveries) // otherwise it is older than the rule too
+	own = withoutDisplaced(own, since, nowMs)
 	if serialMs := j.start.serialMs.Load(); serialMs != 0 {
 		own = fromSerial(own, since, serialMs)
 	}

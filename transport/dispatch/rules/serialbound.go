@@ -28,13 +28,19 @@ func (d *decision) decideBounds(recorded, proposed starts) {
 	f, nowMs := d.facts, d.now.Cluster.UnixMilli()
 	floorMs := max(f.FloorMs, noExclusion)
 	serialsAreAhead := f.AheadUntilMs > nowMs || f.FloorMs > nowMs+recentRule.Milliseconds()
-	bounds := map[string]int64{}
+	bounds, added := map[string]int64{}, map[string]bool{}
 	for i := range d.Rules {
 		r := &d.Rules[i]
-		ms, known := d.Memory.starts.bounds[correctionName(r)]
-		if !dispatch.ReadsHistory(r.Source) || r.Since == 0 && r.Start.Pending {
+		if !dispatch.ReadsHistory(r.Source) {
 			continue
 		}
+		wasAdded, listed := d.Memory.starts.added[correctionName(r)]
+		r.Start.Added = wasAdded || !listed && serialsAreAhead && f.Phase == CaughtUp
+		added[correctionName(r)] = r.Start.Added
+		if r.Since == 0 && r.Start.Pending {
+			continue
+		}
+		ms, known := d.Memory.starts.bounds[correctionName(r)]
 		lower := func(to int64) { ms = min(to, cmp.Or(ms, to)) }
 		name := startName(r) + boundSuffix
 		if was, found := recorded[name]; found {
@@ -54,7 +60,7 @@ func (d *decision) decideBounds(recorded, proposed starts) {
 			r.Start.SerialMs, proposed[name] = ms, ms
 		}
 	}
-	d.Memory.starts.bounds = bounds
+	d.Memory.starts.bounds, d.Memory.starts.added = bounds, added
 }
 
 // isNew reports whether no earlier process can have stored a publish for a rule whose start this process sees for the first time.

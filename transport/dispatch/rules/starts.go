@@ -35,6 +35,8 @@ type startMemory struct {
 	dated map[string]datedRule  // by correctionName
 	// bounds has dispatch.Start.SerialMs, which may be 0, by correctionName.
 	bounds map[string]int64
+	// added has dispatch.Start.Added, by correctionName.
+	added map[string]bool
 	// latestMs is the latest start that the decision has compared with the clock.
 	latestMs int64
 	// pruned is set once the row has had only the latest rules. The node then removes no more, because nodes whose files differ would undo

@@ -206,6 +206,12 @@ func (c *localChannels) Counted(part uint32, epoch uint64, app, name string, cou
 	c.host.Counted(part, epoch, app, name, counts)
 }
 
+// CheckTime is host.Config.CheckTime.
+func (d *Delivery) CheckTime(nowMs int64) {
+	d.Messages.NoteTime(nowMs)
+	d.SetBack.Check(nowMs)
+}
+
 // rulesDir returns rules.Config.Dir.
 func rulesDir(env *component.Env) string {
 	if env.Config.Node.IsGateway() {
