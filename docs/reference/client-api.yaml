@@ -2532,7 +2532,7 @@ components:
         vacant: {type: boolean, description: The job is a final run or a follow-up job.}
         started_ms: {type: integer}
         ended_ms: {type: integer, description: Only in job_ended.}
-        duration_ms: {type: integer, description: 'Only in job_ended. How long the job has run, without outages of the cluster.'}
+        duration_ms: {type: integer, description: 'Only in job_ended. How long the job has run. It includes only a bounded part of each outage of the cluster.'}
     ChatMessage:
       type: object
       required:

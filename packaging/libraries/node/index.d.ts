@@ -401,7 +401,7 @@ export interface WebhookEvent {
   started_ms?: number;
   /** In a job_ended event. */
   ended_ms?: number;
-  /** How long the job has run, without outages of the cluster. With `left_ms`, bill at most `left_ms - started_ms`. */
+  /** How long the job has run, including a bounded part of each outage of the cluster. With `left_ms`, bill at most `left_ms - started_ms`. */
   duration_ms?: number;
   /** Set if the library has derived the event from a listing, after a gap or a restore. */
   reconciled?: boolean;
