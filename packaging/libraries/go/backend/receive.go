@@ -46,7 +46,7 @@ type Event struct {
 	FencingToken uint64 `json:"fencing_token,omitempty"`
 	StartedMs    int64  `json:"started_ms,omitempty"`
 	EndedMs      int64  `json:"ended_ms,omitempty"`
-	DurationMs   int64  `json:"duration_ms,omitempty"` // omits outages of the cluster; with LeftMs, bill at most LeftMs - StartedMs
+	DurationMs   int64  `json:"duration_ms,omitempty"` // includes only a bounded part of each outage; with LeftMs, bill at most LeftMs - StartedMs
 	// Reconciled is set if the library has derived the event from a listing. See ReceiveConfig.Key.
 	Reconciled bool `json:"reconciled,omitempty"`
 	// Raw is the whole event, including the fields that only some types have, such as "message".
