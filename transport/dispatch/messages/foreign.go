@@ -24,7 +24,12 @@ func (p *timePeak) raise(ms int64) {
 }
 
 // timePeaks has the only valid timePeak. It has none unless the clock has gone back.
-type timePeaks struct{ current atomic.Pointer[timePeak] }
+type timePeaks struct {
+	current atomic.Pointer[timePeak]
+	// early covers the publishes that preceded the start of a rule. They can be that rule's own, and look foreign if the clock goes back
+	// again before the start is corrected.
+	early timePeak
+}
 
 // from returns a timePeak that covers the publishes from now on. Rules share it until the clock goes back again.
 func (ps *timePeaks) from(nowMs int64) *timePeak {
@@ -42,8 +47,11 @@ func (ps *timePeaks) from(nowMs int64) *timePeak {
 	}
 }
 
-// NoteTime must receive the time of publishes before they can be read. It does not block.
-func (e *Engine) NoteTime(nowMs int64) {
+// NoteTime must receive the time of publishes before they can be read. early means that a rule may have a later start. It does not block.
+func (e *Engine) NoteTime(nowMs int64, early bool) {
+	if early {
+		e.peaks.early.raise(nowMs)
+	}
 	if p := e.peaks.current.Load(); p != nil {
 		p.raise(nowMs)
 	}
@@ -71,7 +79,7 @@ func (s *ruleStart) countForeign(list []*frame.Delivery, peaks *timePeaks) int {
 	if f == nil {
 		return 0
 	}
-	peakMs := f.peak.ms.Load()
+	peakMs := max(f.peak.ms.Load(), peaks.early.ms.Load())
 	if peaks.current.Load() != f.peak {
 		return 0
 	}

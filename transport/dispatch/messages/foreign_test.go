@@ -22,11 +22,15 @@ func TestOnlyProvenPublishesAreForeign(t *testing.T) {
 		"known from a boot":     {dispatch.Rule{Since: in(0)}, nil, 0},
 		"created long ago":      {dispatch.Rule{Since: in(-time.Hour), Start: added.Start}, nil, 0},
 		"created with the date": {dispatch.Rule{Since: in(time.Hour), Start: dispatch.Start{Ms: in(0), Added: true, Corrected: true}}, nil, 0},
-		"wrong again":           {added, func(e *Engine, _ *ruleStart) { e.NoteTime(in(time.Hour)) }, 0},
+		"wrong again":           {added, func(e *Engine, _ *ruleStart) { e.NoteTime(in(time.Hour), false) }, 0},
 		"another owner":         {added, func(e *Engine, _ *ruleStart) { e.TermBegan() }, 0},
 		"gone back past its start": {dispatch.Rule{Start: dispatch.Start{Ms: in(30 * time.Minute)}}, func(e *Engine, s *ruleStart) {
 			s.learn(&dispatch.Rule{Start: dispatch.Start{Ms: in(0), Corrected: true}}, now, &e.peaks)
 		}, 1},
+		"gone back twice": {dispatch.Rule{Start: dispatch.Start{Ms: in(30 * time.Minute)}}, func(e *Engine, s *ruleStart) {
+			e.NoteTime(in(10*time.Minute), true)
+			s.learn(&dispatch.Rule{Start: dispatch.Start{Ms: in(0), Corrected: true}}, now, &e.peaks)
+		}, 0},
 	} {
 		e, start := &Engine{}, newRuleStart()
 		start.learn(&c.rule, now, &e.peaks)

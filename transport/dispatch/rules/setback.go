@@ -43,9 +43,12 @@ func LoadSetBack(dir string, c *clock.Clock, logger *slog.Logger) *SetBack {
 	return s
 }
 
+// Precedes reports whether a rule may have a later start.
+func (s *SetBack) Precedes(nowMs int64) bool { return nowMs < s.latestMs.Load() }
+
 // Check must receive the time of publishes before they are stored. If the start of a rule is later, it returns when the disk has that time.
 func (s *SetBack) Check(nowMs int64) {
-	if nowMs >= s.latestMs.Load() {
+	if !s.Precedes(nowMs) {
 		return
 	}
 	if s.clock != nil && !s.clock.Settled() { // only this node's clock may be wrong

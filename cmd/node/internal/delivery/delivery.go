@@ -208,7 +208,7 @@ func (c *localChannels) Counted(part uint32, epoch uint64, app, name string, cou
 
 // CheckTime is host.Config.CheckTime.
 func (d *Delivery) CheckTime(nowMs int64) {
-	d.Messages.NoteTime(nowMs)
+	d.Messages.NoteTime(nowMs, d.SetBack.Precedes(nowMs))
 	d.SetBack.Check(nowMs)
 }
 
