@@ -24,7 +24,8 @@ func TestUsersDoNotReceiveTheTextOfAnError(t *testing.T) {
 		c.ask("error", "final")
 		text := received()
 		c.Expect(text, `\"reason\":\"error\"`, `\"message\":\"No.\"`)
-		if text += c.rest("GET", "/channels/"+chatChannel+"/messages", ""); strings.Contains(text, "hunter2") {
+		text += c.rest("GET", "/channels/"+chatChannel+"/messages", "")
+		if strings.Contains(text, "hunter2") {
 			c.Fatalf("a user has received the error: %s", text)
 		}
 	})
