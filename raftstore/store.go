@@ -193,7 +193,7 @@ func (s *Store) startRaft() error {
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                s.stream,
 		ServerAddressProvider: raftnet.ByNodeID{},
-		MaxPool:               3,
+		MaxPool:               raftnet.PoolSize,
 		MaxRPCsInFlight:       1, // no pipelining: it can deadlock, and gains nothing with entries of this size
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,

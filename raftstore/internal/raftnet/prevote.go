@@ -7,6 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// PoolSize is how many idle connections Raft's transport keeps for each server.
+const PoolSize = 3
+
 // PreVotes is a transport that repeats a refused pre-vote when the server that refused it campaigns with a shorter log.
 //
 // A follower refuses pre-votes until it misses the leader itself, so normally the second follower to time out wins. If that one lags, as it
@@ -28,23 +31,38 @@ type preVote struct {
 
 // RequestPreVote delays a refusal, on which Raft does not act, until the end of the round.
 func (t *PreVotes) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	repeat, over := make(chan struct{}), time.After(t.Round)
+	repeat, end := make(chan struct{}), time.Now().Add(t.Round)
 	t.mu.Lock()
 	if t.asked == nil {
 		t.asked = map[raft.ServerID]preVote{}
 	}
 	t.asked[id] = preVote{r, repeat}
 	t.mu.Unlock()
-	if err := t.Transport.RequestPreVote(id, target, r, resp); err != nil || resp.Granted || resp.Term > r.Term {
+	if err := t.send(id, target, r, resp, end); err != nil || resp.Granted || resp.Term > r.Term {
 		return err
 	}
 	select {
 	case <-repeat:
-		return t.Transport.RequestPreVote(id, target, r, resp)
-	case <-over:
+		return t.send(id, target, r, resp, end)
+	case <-time.After(time.Until(end)):
 	case <-t.Stop:
 	}
 	return nil
+}
+
+// send repeats a request that fails before the end of its round. A follower does not use its pooled connections, so all of them can be from
+// before a restart of the other server. Each would otherwise cost a round, and the other server cannot win instead if it lags.
+func (t *PreVotes) send(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse, end time.Time) error {
+	err := t.Transport.RequestPreVote(id, target, r, resp)
+	for retries := 0; err != nil && retries < PoolSize && time.Now().Before(end); retries++ {
+		select {
+		case <-t.Stop:
+			return err
+		default:
+			err = t.Transport.RequestPreVote(id, target, r, resp)
+		}
+	}
+	return err
 }
 
 // Received is called with each pre-vote of another server.
