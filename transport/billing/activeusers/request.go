@@ -76,8 +76,8 @@ func New(c Config) *Service {
 type request struct {
 	Add   []batch    `json:",omitempty"` // for the leader, which answers with one boolean each: whether it is committed
 	Flush *selection `json:",omitempty"` // answered when the leader has confirmed those users
-	// Settled is answered with an error unless the node can exit without losing users.
-	Settled bool `json:",omitempty"`
+	// Unsettled is answered with a boolean: whether the node has unconfirmed users, or can still get some.
+	Unsettled bool `json:",omitempty"`
 }
 
 // batch has users of one app.
@@ -138,8 +138,8 @@ func (s *Service) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Settled {
-		return nil, s.Collector.checkSettled()
+	if r.Unsettled {
+		return json.Marshal(s.Collector.unsettled())
 	}
 	if r.Flush != nil {
 		return nil, s.Collector.send(ctx, *r.Flush)

@@ -3,7 +3,7 @@ package activeusers
 import (
 	"context"
 	"encoding/json"
-	"errors"
+	"slices"
 	"time"
 
 	"innkeeper/actor/std/parallel"
@@ -12,11 +12,9 @@ import (
 
 const (
 	flushPause = 50 * time.Millisecond
-	// settledTimeout is how long a gateway node may take to confirm that it has no users to lose.
+	// settledTimeout is how long a gateway node may take to say whether it has users to lose.
 	settledTimeout = 400 * time.Millisecond
 )
-
-var errUnsettled = errors.New("this node has unconfirmed users, or can still get some")
 
 // Flush returns when the leader has committed the backlog. Call it only when the node has begun to refuse connections.
 func (c *Collector) Flush(ctx context.Context) error {
@@ -38,18 +36,17 @@ func (c *Collector) MayLose(ctx context.Context, gateways []string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, settledTimeout)
 	defer cancel()
-	encoded, _ := json.Marshal(request{Settled: true}) // plain data
-	err := errors.Join(parallel.Each(gateways, func(node string) error {
-		_, err := c.c.Cluster.Ask(ctx, node, encoded)
-		return err
-	})...)
-	return err != nil || !c.c.Backlog.empty()
+	encoded, _ := json.Marshal(request{Unsettled: true}) // plain data
+	// The meter decides about a node that does not answer, because it knows whether that node has stopped without a loss.
+	answers, _ := parallel.Map(gateways, func(node string) (bool, error) {
+		answer, err := c.c.Cluster.Ask(ctx, node, encoded)
+		return string(answer) == "true", err
+	})
+	return slices.Contains(answers, true) || !c.c.Backlog.empty()
 }
 
-// checkSettled answers MayLose on a gateway node. A node that has never had a user expects none, so that clusters without users get no gap.
-func (c *Collector) checkSettled() error {
-	if b := c.c.Backlog; !b.empty() || b.used() && !c.stopping.Load() {
-		return errUnsettled
-	}
-	return nil
+// unsettled answers MayLose on a gateway node. A node that has never had a user expects none, so that clusters without users get no gap.
+func (c *Collector) unsettled() bool {
+	b := c.c.Backlog
+	return !b.empty() || b.used() && !c.stopping.Load()
 }
