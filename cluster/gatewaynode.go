@@ -63,8 +63,9 @@ func (g *gatewayNode) witnesses(view *View) []Peer       { return append(view.co
 func (g *gatewayNode) followsRaft() bool                 { return false }
 
 // reconcile detects that this node has been removed. The mirror can skip the minute for which it was listed as dead.
-func (g *gatewayNode) reconcile(view *View, _ []gossip.Node) {
-	if _, ok := view.Member(g.me.Node); !ok && g.self.seen.Load() {
+func (g *gatewayNode) reconcile(*View, []gossip.Node) {
+	seen := g.self.seen.Load() // before the view is read, because another goroutine may have set it from a later view than the caller's
+	if _, ok := g.cfg.Log.View().Member(g.me.Node); !ok && seen {
 		g.self.markDead("the cluster has removed it")
 	}
 }
