@@ -51,11 +51,12 @@ func withLazyCluster(t *testing.T, level Level, test func(*testing.T, *lazyClust
 }
 
 func (c *lazyCluster) setSync(id string, d time.Duration) {
+	writes := c.writes[id]
 	c.disks[id].OnWrite(func(w Write) (time.Duration, error) {
 		if w.Op != "log" {
 			return 0, nil
 		}
-		c.writes[id].Add(1)
+		writes.Add(1)
 		return d, nil
 	})
 }
